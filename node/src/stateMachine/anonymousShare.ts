@@ -5,8 +5,8 @@
  * its own, which is deleted with the key that it names. The share's use is the sum of all charges, including the memory
  * that they take themselves.
  *
- * A charge outlives its key if that is deleted through etcd's API, or by a leader of an earlier release.
- * `reviewCharges` finds these.
+ * A charge outlives its key if that is deleted through etcd's API. Stores of earlier releases may hold further charges
+ * without a key. `reviewCharges` finds both kinds.
  */
 
 import { type Bytes, keyAfter, prefixInterval, singleKey, toBytes } from "../store/bytes.ts";

@@ -64,7 +64,7 @@ test("concealed writes decode to the original ones, in shared blocks and in buff
   );
 });
 
-test("a response is encoded as a put, which earlier releases can verify in a receipt", () => {
+test("a response is encoded as a put, so that a receipt verifies it like any other write", () => {
   const [empty, sealed] = [toBytes(""), { value: toBytes("result"), salt: makeSalt() }];
   expect(encodeWrites([{ kind: "response", ...sealed }], sha256Bytes)).toEqual(
     encodeWrites(

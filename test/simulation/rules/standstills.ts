@@ -24,7 +24,11 @@ export const standstillRules: readonly Rule[] = [
         find: "vote === undefined",
         replace: "vote === undefined || id === view.leader",
       },
-      { file: "leadership/splitVotes.ts", find: "isBySlot || ", replace: "true || " },
+      {
+        file: "leadership/splitVotes.ts",
+        find: "standing.find(hasGreatestLog)",
+        replace: "standing.at(0)",
+      },
     ],
     threatens: "liveness",
   },

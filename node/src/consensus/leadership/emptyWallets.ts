@@ -2,8 +2,7 @@
  * A cold start under a leader whose wallet cannot pay for it (protocol.md, 8.19).
  *
  * Only the leader can request a cold start, but anyone can pay for an election. So the members elect a leader that can
- * pay. In all other elections wallets play no part: members of older releases are not told about them, and would name
- * another successor.
+ * pay. In all other elections wallets play no part.
  */
 import type { ContractView } from "../state/contractView.ts";
 import { isPlaceholder, type MemberId } from "../state/ids.ts";

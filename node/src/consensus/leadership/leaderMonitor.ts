@@ -76,8 +76,8 @@ function findFailureAfterTimeout(
   const wallet = checkLeaderWallet(replica, view);
   // The leader cannot pay for a cold start, and neither can any successor (8.19).
   if (wallet === "wait") return null;
-  // Both exceptions end with the long wait. Members of older releases then vote without regard to wallets, and votes add
-  // up only if they name the same successor.
+  // Both exceptions end with the long wait. All members then vote without regard to wallets, because votes add up only if
+  // they name the same successor.
   if (wait.waitedMs <= wait.timeoutMs * waitingTimeouts) {
     if (wallet === "replace") return { cause: "cannot-pay", waitedMs };
     if (isWaitingForMembers(replica, view)) return null;

@@ -65,9 +65,7 @@ function findMissingMembers(
 
 function findOtherViews(replica: Replica, view: ContractView): Obstacle | null {
   const responding = listResponding(replica, view.roster);
-  const withOtherRoster = responding.filter(
-    ({ rosterHash }) => rosterHash !== null && rosterHash !== view.roster.hash,
-  );
+  const withOtherRoster = responding.filter(({ rosterHash }) => rosterHash !== view.roster.hash);
   const hasOtherRoster = withOtherRoster.length > 0;
   const others = hasOtherRoster
     ? withOtherRoster

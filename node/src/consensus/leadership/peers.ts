@@ -195,8 +195,8 @@ export type Candidate = LogHistory & {
   readonly status: Status;
   /** The mandate in its view of the contract. */
   readonly mandate: Mandate;
-  /** The roster in that view; null if its messages are older than revision 4. */
-  readonly rosterHash: Hash | null;
+  /** The roster in that view. */
+  readonly rosterHash: Hash;
   readonly last: Position;
   readonly beginning: Hash;
   readonly commitIndex: number;
@@ -292,7 +292,7 @@ function toCandidate(
   const common = {
     ...identity,
     mandate: reportedMandate,
-    rosterHash: report.rosterHash ?? null,
+    rosterHash: report.rosterHash,
     hasKnownBeginning,
     cannotPay: report.cannotPay === true,
     silent: report.silent ?? [],

@@ -1,11 +1,11 @@
 /**
- * Requests between members about the store's files. These are service messages: earlier releases respond that they
- * have no such service. A request begins with its kind (1 byte):
+ * Requests between members about the store's files. These are service messages.
+ * A request begins with its kind (1 byte):
  *
  * 1. a piece of a file: name, offset (6), length (4), hash. The response is 1 and the bytes, or 0.
  * 2. values: for each its key and mod revision (6). The response has salt ‖ value for each, or an empty text.
  * 3. whether the disk has free space. The response is 1 or 0, then 1 if space is being reclaimed or else 0, and the
- *    spare bytes (6). Releases up to 0.4.0 send and read only the first byte.
+ *    spare bytes (6).
  * 4. which batches of a restore are verified on the disk. The response has their revisions (6 each).
  *
  * Texts follow their length (4).
@@ -71,8 +71,7 @@ function encodeRoom({ level, spareBytes }: DiskRoom): Uint8Array {
 
 function decodeRoom(body: Uint8Array): DiskRoom {
   if (body[0] !== 1) return { level: body[1] === 1 ? "reclaiming" : "full", spareBytes: 0 };
-  const spareBytes = body.length === 1 ? spareBytesMax : readNumber(reader(body.subarray(2)), 6);
-  return { level: "free", spareBytes };
+  return { level: "free", spareBytes: readNumber(reader(body.subarray(2)), 6) };
 }
 
 function encodeRevisions(revisions: Iterable<number>): Uint8Array {

@@ -17,7 +17,6 @@ export type LastBackup = {
 };
 
 export const recordBackupService = "record-backup";
-/** A leader of an earlier release refuses this service, where it would record the backup as complete. */
 export const incompleteBackupService = "@incomplete-backup";
 const lastBackupKey = toBytes("backup/last");
 const incompleteBackupKey = toBytes("backup/incomplete");
@@ -45,14 +44,8 @@ export function recordBackup(transaction: Transaction, command: string): Outcome
   const backup = JSON.parse(fromUtf8(command) ?? "") as LastBackup;
   // A time in the future would silence the alert, and hide all later backups.
   const time = Math.min(backup.time, transaction.position.timeMs);
-  const incomplete = parseBackup(transaction.lookup(incompleteBackupKey));
-  // Earlier commands report a download as stored even if it lacks uploaded files.
-  const isMistaken =
-    backup.lacks === undefined &&
-    backup.revision === incomplete?.revision &&
-    backup.bytes === incomplete.bytes;
   const key = backup.lacks === undefined ? lastBackupKey : incompleteBackupKey;
-  if (!isMistaken && time >= (parseBackup(transaction.lookup(key))?.time ?? 0)) {
+  if (time >= (parseBackup(transaction.lookup(key))?.time ?? 0)) {
     transaction.put("system", key, toBytes(encodeLastBackup({ ...backup, time })));
   }
   return { kind: "applied", result: "" };

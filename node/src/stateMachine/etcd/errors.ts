@@ -35,10 +35,6 @@ export const errors = {
     codes.invalidArgument,
   ],
   duplicateKey: ["etcdserver: duplicate key given in txn request", codes.invalidArgument],
-  erasureUnavailable: [
-    "etcdserver: private history cannot be erased yet: expected all members to run 0.5.0 or later; compact again after their upgrade",
-    codes.unavailable,
-  ],
   compacted: ["etcdserver: mvcc: required revision has been compacted", codes.outOfRange],
   futureRevision: ["etcdserver: mvcc: required revision is a future revision", codes.outOfRange],
   leaseNotFound: ["etcdserver: requested lease not found", codes.notFound],
@@ -154,7 +150,7 @@ export const errors = {
   beingDropped: ["etcdserver: the owner's data are being dropped", codes.failedPrecondition],
   /** Not in etcd. */
   privateUnavailable: [
-    "etcdserver: private state is not available yet: expected all members to run 0.4.0 or later, and no earlier keys under dstack-cluster/.private/",
+    "etcdserver: private state is not available yet: expected a leader that has raised the cluster version, and no earlier keys under dstack-cluster/.private/",
     codes.unavailable,
   ],
   /** Not in etcd. */

@@ -1,9 +1,8 @@
 /**
  * Wraps a single put in a transaction before it is forwarded to the leader, and unwraps the response.
  *
- * Members send each other a put as a transaction with this one operation. Releases without this file do the same, so
- * old and new releases can run side by side. In protobuf, a nested message is simply its bytes after a tag and a
- * length. So the put can be wrapped and unwrapped without decoding it.
+ * Members send each other a put as a transaction with this one operation. In protobuf, a nested message is simply its
+ * bytes after a tag and a length. So the put can be wrapped and unwrapped without decoding it.
  */
 
 import { type Bytes, toBytes } from "../../store/bytes.ts";

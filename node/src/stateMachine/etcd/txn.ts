@@ -468,7 +468,7 @@ function* deleteRange(
     checkResponseSize(kv, "deletedTooLarge");
     previous.push(kv);
   };
-  // The entry lists each visible interval, so that members of earlier releases delete the same keys.
+  // The entry lists each visible interval, so whoever applies it needs no rule about hidden keys.
   for (const interval of visibleIntervals(toInterval(key, range_end))) {
     yield* transaction.deleteInSteps("data", interval, onDeleted);
   }

@@ -1,6 +1,6 @@
 /**
  * How much memory each owner's rows take, in the newest state. The totals are derived from the rows and never stored, so
- * they are right after a rollback, after a snapshot, and after entries from a leader of an earlier release.
+ * they are right after a rollback, after a snapshot, and for the rows that any release has stored.
  *
  * Ordinary keys cost nothing here: `clients` has whatever the other owners do not.
  */

@@ -39,7 +39,7 @@ export type GrantsCommand = {
 };
 
 export type GrantRecord = RecordStart & {
-  /** False until all members run a release that keeps the record. */
+  /** False until the entry that starts the record. */
   readonly isKept: boolean;
   /** Whether private state came from another cluster's backup. The record then has the earlier cluster's grants only up to that backup. */
   readonly isRestored: boolean;

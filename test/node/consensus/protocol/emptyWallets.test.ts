@@ -103,7 +103,7 @@ test("8.19 nobody votes early while the other members are too few to elect a lea
   expect(successorsWithin(cluster, 10_000, [b2])).toEqual([]);
 });
 
-test("8.19 after the long wait, members choose a successor as those of older releases do", () => {
+test("8.19 after the long wait, members choose a successor without regard to wallets", () => {
   const cluster = afterPowerCut(a2, b2);
   expect(successorsWithin(cluster, 79_000)).toEqual([c.member]);
   cluster.pass(2_000);

@@ -6,7 +6,7 @@ import {
   readLastBackup,
 } from "../../../../node/src/stateMachine/backup/lastBackup.ts";
 import type { BackupSource } from "../../../../scripts/operations/backup/backupFile.ts";
-import { downloadBackup, recordBackup } from "../../../../scripts/operations/backup/download.ts";
+import { downloadBackup } from "../../../../scripts/operations/backup/download.ts";
 import { withSource } from "../../../../scripts/operations/backup/openSource.ts";
 import type { Etcd } from "../../../../scripts/operations/store/etcd.ts";
 import { createBackupCluster } from "../../../support/backupCluster.ts";
@@ -74,8 +74,6 @@ test("a download names the lost keys, and never becomes the last complete backup
   const etcd = { ...cluster.connect(), stream } as Etcd;
   const summary = await downloadBackup(etcd, join(temporaryFolder(), "backup"));
   expect(summary).toMatchObject({ keys: 1, lostValues: 1, lostKeys: ["b"] });
-  // Earlier commands do this after every download.
-  await recordBackup(etcd, summary);
   cluster.read((_store, _moment, lookup) => {
     expect(readLastBackup(lookup)).toBe(null);
     expect(readIncompleteBackup(lookup)?.lacks).toEqual({ values: 1, files: 0 });

@@ -146,7 +146,7 @@ function makePeer(member: MemberId, commitIndex: number): Peer {
     promisedTerm: term(2),
   } as const;
   const last = { ...at, index: commitIndex };
-  const report = { ...gossip, last, beginning: noHash, commitIndex };
+  const report = { ...gossip, last, beginning: noHash, rosterHash: roster.hash, commitIndex };
   return { boot, connected: true, isResponsive: true, heardAwakeMs: nowMs, report };
 }
 
