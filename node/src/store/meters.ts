@@ -20,7 +20,7 @@ const totalsByKeys = new WeakMap<Keys["newest"], Map<Meter, Reading>>();
 
 /** Only the first reading visits the interval's keys. */
 export function readMeter(keys: Keys, meter: Meter): Reading {
-  const totals = totalsByKeys.get(keys.newest) ?? new Map<Meter, Reading>();
+  const totals = totalsByKeys.getOrInsertComputed(keys.newest, () => new Map());
   const known = totals.get(meter);
   if (known !== undefined) return { ...known };
   const total = { keyCount: 0, bytes: 0 };
@@ -28,7 +28,7 @@ export function readMeter(keys: Keys, meter: Meter): Reading {
     total.keyCount += sign;
     total.bytes += sign * meter.weigh(version);
   });
-  totalsByKeys.set(keys.newest, totals.set(meter, total));
+  totals.set(meter, total);
   return { ...total };
 }
 

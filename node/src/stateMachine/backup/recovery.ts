@@ -4,7 +4,9 @@
  * Invariant: a member serves nothing while the contract has a recovery that its state has not completed. That holds from a
  * new member's first moment, because it depends on no entry of the log. It holds for ever at a member of the old cluster.
  */
+
 import { type Bytes, toBytes } from "../../store/bytes.ts";
+import { encodeLatin1 } from "../../store/codec.ts";
 
 type Lookup = (key: Bytes) => Bytes | null;
 
@@ -100,6 +102,5 @@ export function maySignCheckpoint(lookup: Lookup, index: number): boolean {
 
 /** @param ticketHash one character per byte */
 export function isDeclaredTicket(recovery: DeclaredRecovery, ticketHash: string): boolean {
-  const digits = [...ticketHash].map((byte) => byte.charCodeAt(0).toString(16).padStart(2, "0"));
-  return recovery.ticketHash === `0x${digits.join("")}`;
+  return recovery.ticketHash === `0x${encodeLatin1(ticketHash).toHex()}`;
 }
