@@ -19,13 +19,25 @@ export function getErrorMessage(error: unknown): string {
 
 /** If all addresses of a host fail, Node.js throws an error without a message, which holds one error for each. */
 function readMessage(error: Error): string {
+  if (error instanceof SuppressedError) return describeSuppressed(error, getErrorMessage);
   if (error.message !== "" || !(error instanceof AggregateError)) return error.message;
   return error.errors.map(getErrorMessage).join(", ");
 }
 
+/** If both a `using` block and its disposal fail, the error that holds the two has no useful message of its own. */
+export function describeSuppressed(
+  { suppressed, error }: SuppressedError,
+  describeOne: (error: unknown) => string,
+): string {
+  return `${describeOne(suppressed)}; cleaning up failed too: ${describeOne(error)}`;
+}
+
 /** Like `getErrorMessage`, but with the stack trace, for logs. */
 export function describe(error: unknown): string {
-  return toBoundedText(() => (error instanceof Error ? (error.stack ?? error.message) : error));
+  return toBoundedText(() => {
+    if (error instanceof SuppressedError) return describeSuppressed(error, describe);
+    return error instanceof Error ? (error.stack ?? error.message) : error;
+  });
 }
 
 /** The state is global, because a user's service imports its own copy of this module. */

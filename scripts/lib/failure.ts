@@ -1,4 +1,4 @@
-import { getErrorMessage } from "../../node/src/errors.ts";
+import { describeSuppressed, getErrorMessage } from "../../node/src/errors.ts";
 import { indentFurtherLines } from "../../node/src/runtime/lib/printable.ts";
 
 /** The reason why a cluster cannot start, as a sentence that a user can act on. */
@@ -13,6 +13,7 @@ export class ChangeError extends Error {
 
 export function describeError(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
+  if (error instanceof SuppressedError) return describeSuppressed(error, describeError);
   const { code = "", path, syscall, message } = error as NodeJS.ErrnoException;
   if (message === "") return getErrorMessage(error);
   // The client library's errors repeat a member's text, which may repeat a caller's.

@@ -4,7 +4,7 @@
  */
 import { execFile } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
-import { mkdir, mkdtemp, rename, rm } from "node:fs/promises";
+import { mkdir, mkdtempDisposable, rename } from "node:fs/promises";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
@@ -54,19 +54,15 @@ export async function npmProgram(
  */
 async function fetchInto(folder: string, packageSpec: string): Promise<void> {
   await mkdir(dirname(folder), { recursive: true });
-  const stagingDir = await mkdtemp(`${folder}.`);
-  try {
-    const options = ["--ignore-scripts", "--no-save", "--no-audit", "--no-fund", "--no-global"];
-    await withProgress(
-      `Downloading ${packageSpec}`,
-      promisify(execFile)("npm", ["install", "--prefix", stagingDir, ...options, packageSpec]),
-    );
-    await rename(stagingDir, folder).catch((error: unknown) => {
-      if (!existsSync(folder)) throw error;
-    });
-  } finally {
-    await rm(stagingDir, { recursive: true, force: true });
-  }
+  await using staging = await mkdtempDisposable(`${folder}.`);
+  const options = ["--ignore-scripts", "--no-save", "--no-audit", "--no-fund", "--no-global"];
+  await withProgress(
+    `Downloading ${packageSpec}`,
+    promisify(execFile)("npm", ["install", "--prefix", staging.path, ...options, packageSpec]),
+  );
+  await rename(staging.path, folder).catch((error: unknown) => {
+    if (!existsSync(folder)) throw error;
+  });
 }
 
 function readPinnedVersion(dependency: string): string {

@@ -20,7 +20,7 @@ export type Faults = {
  * A running local cluster. Positions count from 0, so node1 is at position 0. A position is never reused for another
  * node.
  */
-export type Cluster = {
+export type Cluster = AsyncDisposable & {
   readonly layout: Layout;
   /** By position: all nodes that this data directory has ever had, even those that have left. */
   readonly nodes: readonly ClusterNode[];

@@ -77,6 +77,7 @@ export function createClusterHandle(
     },
     processes: () => supervisor.processes(),
     stop,
+    [Symbol.asyncDispose]: stop,
   };
   return Object.assign(cluster, { faults: createFaults(cluster, { ...context, providers }) });
 }

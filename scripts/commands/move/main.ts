@@ -35,17 +35,13 @@ import { buildReport, findBlockers, type MoveFindings } from "./report.ts";
 
 export async function main(args: readonly string[]): Promise<Result> {
   const options = parseMoveOptions(args);
-  const openClusters: Cluster[] = [];
-  try {
-    for (const side of ["from", "to"] as const)
-      openClusters.push(await openCluster(options[side], side));
-    const [old, next] = openClusters as [Cluster, Cluster];
-    const { text, ...document } = buildReport(await move(old, next, options), options);
-    const isDone = document.toDo.length === 0;
-    return { exitCode: isDone ? exitCodes.success : exitCodes.failure, document, text };
-  } finally {
-    for (const { etcd } of openClusters) etcd.close();
-  }
+  using cleanup = new DisposableStack();
+  const close = ({ etcd }: Cluster) => etcd.close();
+  const old = cleanup.adopt(await openCluster(options.from, "from"), close);
+  const next = cleanup.adopt(await openCluster(options.to, "to"), close);
+  const { text, ...document } = buildReport(await move(old, next, options), options);
+  const isDone = document.toDo.length === 0;
+  return { exitCode: isDone ? exitCodes.success : exitCodes.failure, document, text };
 }
 
 async function move(old: Cluster, next: Cluster, options: MoveOptions): Promise<MoveFindings> {

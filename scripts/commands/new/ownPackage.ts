@@ -3,7 +3,7 @@
  * gets a copy. One commit gives one tarball, from a clone or from an installed package, so that others can compare it.
  */
 import { execFile } from "node:child_process";
-import { cp, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { cp, mkdtempDisposable, readFile, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -38,30 +38,21 @@ export async function packOwnPackage(destination: string): Promise<string> {
   // npm would run the `prepare` script, whose sources an installed package lacks. So this function packs a copy that
   // has no scripts.
   const { scripts: _, ...manifest } = await readOwnManifest();
-  const stagingDir = await mkdtemp(join(tmpdir(), "dstack-cluster-pack-"));
-  try {
-    for (const path of [
-      ...manifest.files,
-      ...Object.values(manifest.bin),
-      "LICENSE",
-      "README.md",
-    ]) {
-      await cp(join(root, path), join(stagingDir, path), { recursive: true, filter: isShipped });
-    }
-    await writeFile(join(stagingDir, "package.json"), JSON.stringify(manifest, null, 2));
-    // npm packs the modes that the user's umask has left.
-    await execute("chmod", ["-R", "u=rwX,go=rX", stagingDir]);
-    await execute("npm", ["pack", "--pack-destination", destination], { cwd: stagingDir }).catch(
-      (error: NodeJS.ErrnoException) => {
-        if (error.code !== "ENOENT") throw error;
-        throw new Error(
-          "npm is not on the PATH; install it, or add it to the PATH (it comes with Node.js)",
-        );
-      },
-    );
-  } finally {
-    await rm(stagingDir, { recursive: true, force: true });
+  await using staging = await mkdtempDisposable(join(tmpdir(), "dstack-cluster-pack-"));
+  for (const path of [...manifest.files, ...Object.values(manifest.bin), "LICENSE", "README.md"]) {
+    await cp(join(root, path), join(staging.path, path), { recursive: true, filter: isShipped });
   }
+  await writeFile(join(staging.path, "package.json"), JSON.stringify(manifest, null, 2));
+  // npm packs the modes that the user's umask has left.
+  await execute("chmod", ["-R", "u=rwX,go=rX", staging.path]);
+  await execute("npm", ["pack", "--pack-destination", destination], { cwd: staging.path }).catch(
+    (error: NodeJS.ErrnoException) => {
+      if (error.code !== "ENOENT") throw error;
+      throw new Error(
+        "npm is not on the PATH; install it, or add it to the PATH (it comes with Node.js)",
+      );
+    },
+  );
   return `${manifest.name}-${manifest.version}.tgz`;
 }
 

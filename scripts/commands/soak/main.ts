@@ -35,19 +35,17 @@ export async function main(args: readonly string[]): Promise<Result> {
   const interrupted = abortOnSignal();
   const dataDir = join(options.out, "cluster");
   await mkdir(options.out, { recursive: true });
-  let cluster: Cluster | null = null;
-  try {
-    const { nodes: nodeCount } = options;
-    const basePort = options.basePort ?? (await findBasePort(nodeCount));
-    cluster = await startCluster({ dataDir, basePort, nodeCount, report: printLine }, interrupted);
-    const result = await withProgress("Running the load", soak(cluster, options, interrupted));
-    await cluster.stop();
-    // After a failure, the nodes' logs are kept: they say what went wrong.
-    if (result.exitCode === exitCodes.success) rmSync(dataDir, { recursive: true, force: true });
-    return result;
-  } finally {
-    await cluster?.stop();
-  }
+  const { nodes: nodeCount } = options;
+  const basePort = options.basePort ?? (await findBasePort(nodeCount));
+  await using cluster = await startCluster(
+    { dataDir, basePort, nodeCount, report: printLine },
+    interrupted,
+  );
+  const result = await withProgress("Running the load", soak(cluster, options, interrupted));
+  await cluster.stop();
+  // After a failure, the nodes' logs are kept: they say what went wrong.
+  if (result.exitCode === exitCodes.success) rmSync(dataDir, { recursive: true, force: true });
+  return result;
 }
 
 async function soak(

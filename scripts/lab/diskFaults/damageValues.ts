@@ -14,24 +14,22 @@ export async function damageValues(
 ): Promise<number> {
   let count = 0;
   for (const name of (await readdir(folder)).filter((each) => each.endsWith(".values"))) {
-    const file = await open(join(folder, name), "r+").catch((error: NodeJS.ErrnoException) => {
-      // Cleaning has deleted the file meanwhile.
-      if (error.code === "ENOENT") return null;
-      throw error;
-    });
+    await using file = await open(join(folder, name), "r+").catch(
+      (error: NodeJS.ErrnoException) => {
+        // Cleaning has deleted the file meanwhile.
+        if (error.code === "ENOENT") return null;
+        throw error;
+      },
+    );
     if (file === null) continue;
-    try {
-      const bytes = await file.readFile();
-      for (const value of values) {
-        const offset = bytes.indexOf(value);
-        if (offset < 0) continue;
-        const flipped = Buffer.of(bytes.readUInt8(offset) ^ 1);
-        const damage = random.chance(0.5) ? flipped : Buffer.alloc(value.length);
-        await file.write(damage, 0, damage.length, offset);
-        count += 1;
-      }
-    } finally {
-      await file.close();
+    const bytes = await file.readFile();
+    for (const value of values) {
+      const offset = bytes.indexOf(value);
+      if (offset < 0) continue;
+      const flipped = Buffer.of(bytes.readUInt8(offset) ^ 1);
+      const damage = random.chance(0.5) ? flipped : Buffer.alloc(value.length);
+      await file.write(damage, 0, damage.length, offset);
+      count += 1;
     }
   }
   return count;

@@ -17,20 +17,16 @@ export async function* decryptAge(
   file: AsyncIterable<Uint8Array>,
   decrypter: Pick<Decrypter, "decryptHeader">,
 ): AsyncGenerator<Uint8Array, void> {
-  const input = createByteReader(file);
-  try {
-    const fileKey = await decrypter.decryptHeader(await readHeader(input));
-    const nonce = await input.read(nonceBytes);
-    const key = createSecretKey(Buffer.from(hkdfSync("sha256", fileKey, nonce, "payload", 32)));
-    let chunk = await input.read(chunkBytes);
-    for (let number = 0; ; number += 1) {
-      const next = await input.read(chunkBytes);
-      yield decryptChunk(key, chunk, number, next.length === 0);
-      if (next.length === 0) return;
-      chunk = next;
-    }
-  } finally {
-    await input.close();
+  await using input = createByteReader(file);
+  const fileKey = await decrypter.decryptHeader(await readHeader(input));
+  const nonce = await input.read(nonceBytes);
+  const key = createSecretKey(Buffer.from(hkdfSync("sha256", fileKey, nonce, "payload", 32)));
+  let chunk = await input.read(chunkBytes);
+  for (let number = 0; ; number += 1) {
+    const next = await input.read(chunkBytes);
+    yield decryptChunk(key, chunk, number, next.length === 0);
+    if (next.length === 0) return;
+    chunk = next;
   }
 }
 

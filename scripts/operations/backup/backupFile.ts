@@ -208,37 +208,32 @@ function readExpiryMs(row: string): number {
 }
 
 async function* readSections(input: Input, checksChecksum: boolean): AsyncGenerator<Section, void> {
-  const bytes = createByteReader(input.read());
-  try {
-    const start = await bytes.read(magic.length);
-    const hash = checksChecksum ? createHash("sha256").update(start) : null;
-    let file: { readonly name: string; readonly parts: Buffer[]; bytes: number } | null = null;
-    for (;;) {
-      const { kind, head, content } = await readFrame(bytes, frameKinds);
-      if (file !== null && kind !== "part") {
-        const { name, parts } = file;
-        yield { kind: "items", items: [{ kind: "file", name, content: Buffer.concat(parts) }] };
-        file = null;
-      }
-      if (kind === "end") {
-        if (hash?.digest().equals(content) === false)
-          throw new DamageError("its checksum is wrong");
-        if ((await bytes.read(1)).length > 0) throw new DamageError("it has bytes after its end");
-        yield { kind, sha256: content.toString("hex") };
-        return;
-      }
-      hash?.update(head).update(content);
-      if (kind === "file") file = { name: content.toString(), parts: [], bytes: 0 };
-      else if (kind !== "part") yield parseSection(kind, content);
-      else if (file === null || file.bytes > fileBytesMax)
-        throw new DamageError("a frame is invalid");
-      else {
-        file.parts.push(content);
-        file.bytes += content.length;
-      }
+  await using bytes = createByteReader(input.read());
+  const start = await bytes.read(magic.length);
+  const hash = checksChecksum ? createHash("sha256").update(start) : null;
+  let file: { readonly name: string; readonly parts: Buffer[]; bytes: number } | null = null;
+  for (;;) {
+    const { kind, head, content } = await readFrame(bytes, frameKinds);
+    if (file !== null && kind !== "part") {
+      const { name, parts } = file;
+      yield { kind: "items", items: [{ kind: "file", name, content: Buffer.concat(parts) }] };
+      file = null;
     }
-  } finally {
-    await bytes.close();
+    if (kind === "end") {
+      if (hash?.digest().equals(content) === false) throw new DamageError("its checksum is wrong");
+      if ((await bytes.read(1)).length > 0) throw new DamageError("it has bytes after its end");
+      yield { kind, sha256: content.toString("hex") };
+      return;
+    }
+    hash?.update(head).update(content);
+    if (kind === "file") file = { name: content.toString(), parts: [], bytes: 0 };
+    else if (kind !== "part") yield parseSection(kind, content);
+    else if (file === null || file.bytes > fileBytesMax)
+      throw new DamageError("a frame is invalid");
+    else {
+      file.parts.push(content);
+      file.bytes += content.length;
+    }
   }
 }
 

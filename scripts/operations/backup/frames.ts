@@ -6,11 +6,10 @@ export class DamageError extends Error {
   override readonly name = "DamageError";
 }
 
-export type ByteReader = {
+/** Disposal stops the stream. */
+export type ByteReader = AsyncDisposable & {
   /** @returns fewer bytes only at the end of the stream */
   read(length: number): Promise<Buffer>;
-  /** Stops the stream. */
-  close(): Promise<unknown>;
 };
 
 export function createByteReader(chunks: AsyncIterable<Uint8Array>): ByteReader {
@@ -34,7 +33,7 @@ export function createByteReader(chunks: AsyncIterable<Uint8Array>): ByteReader 
       if (first === undefined || pieces.length > 1) return Buffer.concat(pieces);
       return Buffer.from(first.buffer, first.byteOffset, first.length);
     },
-    close: async () => await iterator.return?.(),
+    [Symbol.asyncDispose]: async () => void (await iterator.return?.()),
   };
 }
 

@@ -7,18 +7,14 @@ const readBytesMax = 8 * 1_024 * 1_024;
 export function createLocalLogReader(path: string): () => Promise<readonly string[]> {
   let offset = 0;
   return async () => {
-    const file = await open(path);
-    try {
-      const { size } = await file.stat();
-      if (size < offset) offset = 0;
-      const start = Math.max(offset, size - readBytesMax);
-      const { buffer } = await file.read({ buffer: Buffer.alloc(size - start), position: start });
-      const first = start === offset ? 0 : buffer.indexOf("\n") + 1;
-      const end = buffer.lastIndexOf("\n") + 1;
-      offset = start + end;
-      return buffer.toString("utf8", first, end).split("\n").slice(0, -1);
-    } finally {
-      await file.close();
-    }
+    await using file = await open(path);
+    const { size } = await file.stat();
+    if (size < offset) offset = 0;
+    const start = Math.max(offset, size - readBytesMax);
+    const { buffer } = await file.read({ buffer: Buffer.alloc(size - start), position: start });
+    const first = start === offset ? 0 : buffer.indexOf("\n") + 1;
+    const end = buffer.lastIndexOf("\n") + 1;
+    offset = start + end;
+    return buffer.toString("utf8", first, end).split("\n").slice(0, -1);
   };
 }

@@ -1,7 +1,7 @@
 /** Builds the project's images so that another build of the same sources gives the same digest. */
 
 import { randomBytes } from "node:crypto";
-import { mkdir, mkdtemp, rm } from "node:fs/promises";
+import { mkdir, mkdtempDisposable, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { z } from "zod";
@@ -51,18 +51,17 @@ export async function buildImages(
   const nodeTag = `dstack-cluster:release-${randomBytes(6).toString("hex")}`;
   const connectTag = `${nodeTag}-connect`;
   const tags = connect === null ? [nodeTag] : [nodeTag, connectTag];
-  const folder = await mkdtemp(join(tmpdir(), "image-"));
+  await using scratch = await mkdtempDisposable(join(tmpdir(), "image-"));
   try {
     await buildTarget(sources, node, nodeTag);
     if (connect !== null) await buildTarget(sources, connect, connectTag);
-    const saved = await saveImages(tags, folder);
+    const saved = await saveImages(tags, scratch.path);
     return {
       node: await exportImage(saved, nodeTag, node),
       connect: connect === null ? null : await exportImage(saved, connectTag, connect),
     };
   } finally {
     await run("docker", ["image", "rm", "--force", ...tags]);
-    await rm(folder, { recursive: true, force: true });
   }
 }
 

@@ -1,5 +1,5 @@
 /** Makes a release from a commit: the image, a template of app-compose.json, and the record. */
-import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdir, mkdtempDisposable, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { buildTemplate } from "./appCompose.ts";
@@ -78,23 +78,19 @@ export function makeRelease(request: ReleaseRequest): Promise<MadeRelease> {
     if (source.kind !== "build" || source.push !== true)
       return await buildAndRecord(request, sources);
     await requireSkopeo();
-    const folder = await mkdtemp(join(tmpdir(), "archives-"));
-    try {
-      const oci = source.oci ?? join(folder, "image.tar");
-      const publish = async ({ version, image, connect }: Release) => {
-        const tagged = `${source.name}:${version.replace("+", "-")}`;
-        log(`pushing ${tagged}`);
-        await pushImage(oci, tagged);
-        if (connect?.imageId) await pushImage(toConnectArchive(oci), `${tagged}-connect`);
-        // Only a warning, because some registries let the owner publish an image only after its first push.
-        const problem = await findPullProblem(image);
-        if (problem !== null)
-          log(`warning: no CVM can pull ${tagged} yet, because ${problem.reason}`);
-      };
-      return await buildAndRecord({ ...request, source: { ...source, oci } }, sources, publish);
-    } finally {
-      await rm(folder, { recursive: true, force: true });
-    }
+    await using archives = await mkdtempDisposable(join(tmpdir(), "archives-"));
+    const oci = source.oci ?? join(archives.path, "image.tar");
+    const publish = async ({ version, image, connect }: Release) => {
+      const tagged = `${source.name}:${version.replace("+", "-")}`;
+      log(`pushing ${tagged}`);
+      await pushImage(oci, tagged);
+      if (connect?.imageId) await pushImage(toConnectArchive(oci), `${tagged}-connect`);
+      // Only a warning, because some registries let the owner publish an image only after its first push.
+      const problem = await findPullProblem(image);
+      if (problem !== null)
+        log(`warning: no CVM can pull ${tagged} yet, because ${problem.reason}`);
+    };
+    return await buildAndRecord({ ...request, source: { ...source, oci } }, sources, publish);
   });
 }
 

@@ -85,13 +85,9 @@ async function listPaths(root: string): Promise<{ paths: string[]; leftOut: numb
 }
 
 async function readRegularFile(path: string, bytesMax: number): Promise<Uint8Array> {
-  const file = await open(path, openFlags);
-  try {
-    const stats = await file.stat();
-    if (!stats.isFile()) throw new Error(`${path} is not a regular file`);
-    if (stats.size <= bytesMax) return await file.readFile();
-    throw new Error(`output/ is too large: expected at most ${outputMax.bytes} bytes in all`);
-  } finally {
-    await file.close();
-  }
+  await using file = await open(path, openFlags);
+  const stats = await file.stat();
+  if (!stats.isFile()) throw new Error(`${path} is not a regular file`);
+  if (stats.size <= bytesMax) return await file.readFile();
+  throw new Error(`output/ is too large: expected at most ${outputMax.bytes} bytes in all`);
 }

@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { describe, getErrorMessage } from "../../../node/src/errors.ts";
 import { describeError } from "../../../scripts/lib/failure.ts";
 
 const catchError = (act: () => unknown): unknown => {
@@ -24,4 +25,16 @@ test("system error codes are translated into readable messages", () => {
   expect(describeError(foreign)).toMatch(/^a process belongs to another user: /);
   expect(describeError(new Error("as it is"))).toBe("as it is");
   expect(describeError("a text")).toBe("a text");
+});
+
+test("a failed disposal does not hide the error that came before it", () => {
+  const error = catchError(() => {
+    using cleanup = new DisposableStack();
+    cleanup.defer(() => readFileSync(import.meta.dirname));
+    throw new Error("the backup is damaged");
+  });
+  for (const describeAny of [describeError, getErrorMessage, describe])
+    expect(describeAny(error)).toMatch(
+      /the backup is damaged.*; cleaning up failed too: .*EISDIR/s,
+    );
 });

@@ -28,17 +28,13 @@ export function createDiskFileStore(folder: string): FileStore {
   return {
     has: async (cid) => (await nullIfMissing(stat(filePath(cid)))) !== null,
     async readPart(cid, offset) {
-      const file = await nullIfMissing(open(filePath(cid)));
+      await using file = await nullIfMissing(open(filePath(cid)));
       if (file === null) return null;
-      try {
-        // Allocate without zeroing, because zeroing on the main thread would take longer than the read itself takes on
-        // an I/O thread.
-        const part = Buffer.allocUnsafeSlow(partBytes);
-        const { buffer, bytesRead } = await file.read(part, 0, partBytes, offset);
-        return buffer.subarray(0, bytesRead);
-      } finally {
-        await file.close();
-      }
+      // Allocate without zeroing, because zeroing on the main thread would take longer than the read itself takes on
+      // an I/O thread.
+      const part = Buffer.allocUnsafeSlow(partBytes);
+      const { buffer, bytesRead } = await file.read(part, 0, partBytes, offset);
+      return buffer.subarray(0, bytesRead);
     },
     async write(cid, parts) {
       await writeDurably(filePath(cid), parts, { createdFolders: await makeFolder(folder) });

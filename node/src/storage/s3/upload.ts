@@ -25,15 +25,11 @@ const abortMsMax = 10_000;
 
 export async function uploadObject(options: UploadOptions): Promise<void> {
   const { send, key, chunks, expectedBytes, signal } = options;
-  const parts = splitIntoParts(chunks, expectedBytes, signal);
-  try {
-    const { value: first } = await parts.next();
-    if (first?.isLast === false) return await uploadInParts(options, first, parts);
-    const payload = first ?? createPayload("");
-    requireEtag(await send({ operation: "PutObject", method: "PUT", key, payload, signal }));
-  } finally {
-    await parts.return(undefined);
-  }
+  await using parts = splitIntoParts(chunks, expectedBytes, signal);
+  const { value: first } = await parts.next();
+  if (first?.isLast === false) return await uploadInParts(options, first, parts);
+  const payload = first ?? createPayload("");
+  requireEtag(await send({ operation: "PutObject", method: "PUT", key, payload, signal }));
 }
 
 /**

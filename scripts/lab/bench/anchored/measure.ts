@@ -59,7 +59,7 @@ const receiptsSchema = z.array(z.object({ gasUsed: z.coerce.number() }));
 export async function measureAnchored(options: Options): Promise<readonly AnchoredRow[]> {
   const { blockTimes, dataDir, signal } = options;
   const providerCalls = createProviderCalls();
-  const cluster = await startCluster(
+  await using cluster = await startCluster(
     {
       dataDir,
       basePort: await findBasePort(nodeCount),
@@ -72,11 +72,7 @@ export async function measureAnchored(options: Options): Promise<readonly Anchor
     },
     signal,
   );
-  try {
-    return await Promise.race([measure(cluster, providerCalls, blockTimes), rejectOnAbort(signal)]);
-  } finally {
-    await cluster.stop();
-  }
+  return await Promise.race([measure(cluster, providerCalls, blockTimes), rejectOnAbort(signal)]);
 }
 
 async function measure(

@@ -45,7 +45,7 @@ const nodeEnvironment = {
 export async function measureRpcCalls(options: Options): Promise<RpcCallFigures> {
   const { dataDir, signal } = options;
   const calls: Call[] = [];
-  const cluster = await startCluster(
+  await using cluster = await startCluster(
     {
       dataDir,
       basePort: await findBasePort(nodeCount),
@@ -58,11 +58,7 @@ export async function measureRpcCalls(options: Options): Promise<RpcCallFigures>
     },
     signal,
   );
-  try {
-    return await Promise.race([measure(cluster, calls, options), rejectOnAbort(signal)]);
-  } finally {
-    await cluster.stop();
-  }
+  return await Promise.race([measure(cluster, calls, options), rejectOnAbort(signal)]);
 }
 
 async function measure(

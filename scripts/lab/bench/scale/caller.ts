@@ -2,10 +2,9 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { CallError, openChannel, statuses } from "../load/etcd/channel.ts";
 
-export type Caller = {
+export type Caller = Disposable & {
   /** @throws CallError if the call fails with a permanent error, or still fails after `retryForMs` */
   call(message: Uint8Array): Promise<Buffer>;
-  close(): void;
 };
 
 export type Destination = {
@@ -35,7 +34,7 @@ export function openCaller({ url, path, onRetry }: Destination): Caller {
         }
       }
     },
-    close: () => channel.close(),
+    [Symbol.dispose]: () => channel.close(),
   };
 }
 
@@ -58,12 +57,11 @@ export async function callMany(
 ): Promise<void> {
   let next = 0;
   async function work(): Promise<void> {
-    const caller = openCaller(destination);
+    using caller = openCaller(destination);
     try {
       while (next < count) await job(caller, next++);
     } finally {
       next = count;
-      caller.close();
     }
   }
   await Promise.all(Array.from({ length: Math.min(connections, count) }, work));

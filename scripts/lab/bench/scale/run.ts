@@ -2,7 +2,8 @@
  * Runs the chosen parts of `bench --scale` one after another. If a part fails, the figures that it has measured so far
  * are kept.
  */
-import { mkdtempSync, rmSync, statfsSync } from "node:fs";
+import { statfsSync } from "node:fs";
+import { mkdtempDisposable } from "node:fs/promises";
 import { join } from "node:path";
 import { describeError, StartError } from "../../../lib/failure.ts";
 import { printError } from "../../../lib/terminal.ts";
@@ -144,16 +145,13 @@ async function measurePart(
     }
     case "backup": {
       const limit = limitMemory(recorder);
-      const folder = mkdtempSync(join(dataDir, "backup-file-"));
+      await using folder = await mkdtempDisposable(join(dataDir, "backup-file-"));
       return await measureBackup(recorder, {
-        folder,
+        folder: folder.path,
         limitMemory: limit.adaptNode,
         isLimited: limit.refusal === null,
         withCluster: (adaptNode, work) => attempt({ etcd: null, adaptNode }, forEachCluster(work)),
-      }).finally(() => {
-        rmSync(folder, { recursive: true });
-        return limit.remove();
-      });
+      }).finally(limit.remove);
     }
     default:
       return part satisfies never;

@@ -65,19 +65,15 @@ export async function listPages(
   dataset: Dataset,
   pages: readonly number[],
 ): Promise<number> {
-  const caller = openCaller({ ...endpoint, path: paths.range });
+  using caller = openCaller({ ...endpoint, path: paths.range });
   let waitedMs = 0;
-  try {
-    for (const page of pages) {
-      const sentMs = performance.now();
-      const response = await caller.call(pageRequest(dataset, page, dataset.keys));
-      waitedMs += performance.now() - sentMs;
-      checkPage(dataset, page, decode(rangeResponse, response).kvs);
-    }
-    return waitedMs / 1_000;
-  } finally {
-    caller.close();
+  for (const page of pages) {
+    const sentMs = performance.now();
+    const response = await caller.call(pageRequest(dataset, page, dataset.keys));
+    waitedMs += performance.now() - sentMs;
+    checkPage(dataset, page, decode(rangeResponse, response).kvs);
   }
+  return waitedMs / 1_000;
 }
 
 /** @throws Error that names the first key that is missing or has a wrong value */
