@@ -13,7 +13,7 @@ import { patienceMs } from "../../support/patience.ts";
 import { createOperator } from "./operator.ts";
 import { createOwner, timelockOptions } from "./owner.ts";
 
-const described = "OpenZeppelin's TimelockController with a delay of 1 s";
+const described = "OpenZeppelin's TimelockController with a delay of 1 second";
 const [hiddenHash, newImage] = [Hex.padLeft("0xc1"), Hex.padLeft("0x0b")];
 const [appId, appHash] = ["a1".repeat(20), "c0".repeat(32)];
 const patience = { timeout: 2 * patienceMs, interval: 500 };

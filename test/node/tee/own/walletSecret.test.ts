@@ -82,7 +82,7 @@ test.each([
   const file = join(temporaryFolder(), "wallet");
   writeFileSync(file, content);
   await expect(boot(file)).rejects.toThrow(
-    "expected 64 lower-case hex digits; restore the original file",
+    "expected 64 lower-case hex digits, in UTF-8; restore the original file",
   );
   expect(readFileSync(file, "utf8")).toBe(content);
 });
