@@ -63,7 +63,9 @@ function parseYaml(text: string): unknown {
   } catch (error) {
     if (!(error instanceof YAMLParseError)) throw error;
     const line = splitLines(text.slice(0, error.pos[0])).length;
-    throw new Error(`line ${line}: it is not YAML in UTF-8`);
+    throw new Error(
+      `line ${line}: it is not YAML in UTF-8: ${error.code.toLowerCase().replaceAll("_", " ")}`,
+    );
   }
 }
 

@@ -72,3 +72,9 @@ test("configs from outside the file, and included files, are left open", () => {
     ["config b", "config c", "include"].map((each) => expect.stringContaining(each)),
   );
 });
+
+test("broken YAML is refused with its line, and is not quoted", () => {
+  expect(() => read("", "x-keys:\n\tkey: secret")).toThrow(
+    /app\.yaml: line 3: it is not YAML in UTF-8: tab as indent$/,
+  );
+});
