@@ -5,7 +5,7 @@ import { hashPassword } from "../../node/src/http/etcd/passwords.ts";
 import { askSecret } from "../lib/askSecret.ts";
 import { exitCodes, newCommand, type Result, UsageError } from "../lib/command.ts";
 import { readStandardInput } from "../lib/givenFile.ts";
-import { findPasswordProblem } from "../lib/rootPassword.ts";
+import { findPasswordProblem, withoutBlankLines } from "../lib/rootPassword.ts";
 
 export function command(): Command {
   return newCommand({
@@ -21,7 +21,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   command().parse(args, { from: "user" });
   const password = process.stdin.isTTY
     ? await askTwice()
-    : (await readStandardInput()).replace(/(?<!\n)\n+$/, "");
+    : withoutBlankLines(await readStandardInput());
   const problem = findPasswordProblem(password);
   if (problem !== null) throw new UsageError(problem);
   const hash = await hashPassword(password);

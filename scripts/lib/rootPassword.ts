@@ -5,6 +5,11 @@ const lengthMin = 12;
 const rootLengthMax = lengthMax - "root".length;
 const invisibleCharacter = /(?! )[\p{Cc}\p{Cf}\p{Z}\p{Default_Ignorable_Code_Point}]/u;
 
+/** Drops the blank lines around a file's secret, and the blanks after it, which an editor does not show. */
+export function withoutBlankLines(text: string): string {
+  return text.replace(/^\s*\n/, "").trimEnd();
+}
+
 /** Refuses input whose hash would not be that of the password which the user has in mind. */
 export function findPasswordProblem(password: string): string | null {
   if (invisibleCharacter.test(password.trim().replaceAll("\n", "")))

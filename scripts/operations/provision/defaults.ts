@@ -7,7 +7,7 @@ import { hashPassword } from "../../../node/src/http/etcd/passwords.ts";
 import { writeDurably } from "../../../node/src/lib/durableFile.ts";
 import { readTextIfExists } from "../../../node/src/lib/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
-import { findPasswordProblem } from "../../lib/rootPassword.ts";
+import { findPasswordProblem, withoutBlankLines } from "../../lib/rootPassword.ts";
 import { type Deployment, fileNames } from "../deploy/deployment.ts";
 import { ignoreSecrets } from "../deploy/files.ts";
 import { estimateDailyCost, type Prices } from "../deploy/gas.ts";
@@ -111,9 +111,10 @@ export async function storeSecrets(dir: string, secrets: Defaults["secrets"]): P
   }
 }
 
-/** The file's text without its last line ends; null if there is no such file. */
+/** @returns null if there is no such file */
 export function readSecret(dir: string, name: string): string | null {
-  return readTextIfExists(join(dir, name))?.replace(/(?<!\n)\n+$/, "") ?? null;
+  const text = readTextIfExists(join(dir, name));
+  return text === null ? null : withoutBlankLines(text);
 }
 
 /** @returns the public key of each key in a file of age; none if the file has anything else */

@@ -80,7 +80,7 @@ test.each<readonly [args: readonly string[], problem: string | null]>([
 
 const password = "sesame 123456";
 
-test.each([`${password}\n\n`, `\ufeff${password}\r\n`])(
+test.each([`${password}\n\n`, ` \n${password} \n \n`, `\ufeff${password}\r\n`])(
   "password reads %j as the text that an editor shows",
   async (input) => {
     const { output } = await runCommand(["password"], input);
@@ -92,7 +92,7 @@ test.each([`${password}\n\n`, `\ufeff${password}\r\n`])(
 test.each([
   ["", "at least 12 characters"],
   [`${password}\nmore\n`, "several lines"],
-  [`${password} \n`, "ends with a blank"],
+  [` ${password}\n`, "begins or ends with a blank"],
   [`sesame\u00a0123456`, "invisible character"],
   [`sesame\u200b123456`, "invisible character"],
   [Buffer.from(password, "utf16le"), "in UTF-8"],

@@ -5,6 +5,7 @@ import { recordPlaceholderRelease } from "../../../../scripts/operations/deploy/
 import {
   chooseDefaults,
   chooseRelease,
+  readSecret,
   storeSecrets,
 } from "../../../../scripts/operations/provision/defaults.ts";
 import { buildEnvironment } from "../../../../scripts/operations/provision/memberEnvironment.ts";
@@ -105,10 +106,12 @@ test("a new member gets the secrets of the others", async () => {
   });
 });
 
-test("a stored password with a blank after it is refused", async () => {
+test("a stored password may have blanks after it, but must be UTF-8", async () => {
   const dir = temporaryFolder();
-  writeFileSync(join(dir, "root-password"), "0123456789abcdef \n");
-  await expect(chooseDefaults(dir, {}, atPrice(gwei))).rejects.toThrow("ends with a blank");
+  writeFileSync(join(dir, "root-password"), "\ufeff0123456789abcdef \r\n\r\n");
+  expect(readSecret(dir, "root-password")).toBe("0123456789abcdef");
+  writeFileSync(join(dir, "root-password"), "0123456789abcdef\n", "utf16le");
+  await expect(chooseDefaults(dir, {}, atPrice(gwei))).rejects.toThrow(/root-password: .*UTF-8/);
 });
 
 test("every key in the backup key's file is used, whatever blanks it has", async () => {
