@@ -12,7 +12,6 @@ import { readRecoveries } from "../../../../../node/src/chain/contract/recoverie
 import { isLoopback } from "../../../../../node/src/config/rpcUrls.ts";
 import { deployDevelopmentKms } from "../../../../../scripts/contracts/kms.ts";
 import { membershipReader } from "../../../../../scripts/contracts/membership.ts";
-import { getImageSlug } from "../../../../../scripts/local/rehearsal/phalaCatalog.ts";
 import {
   newerImage,
   simulatedImages,
@@ -342,8 +341,7 @@ export class DeployBed implements Model {
 
   async #askCloud(url: string, init: RequestInit = {}): Promise<Response> {
     const cloud = this.#cloud ?? expect.fail("expected a call of reset");
-    const send = async () =>
-      await cloud.request(url, this.#root === "." ? init : withImageSlug(init));
+    const send = async () => await cloud.request(url, init);
     if (this.#process === null) return await send();
     const { method = "GET", body } = init;
     const what = `${method} ${new URL(url).pathname}`;
@@ -352,13 +350,4 @@ export class DeployBed implements Model {
     if (!isChange) return await this.#process.read(what, send);
     return await this.#process.change(what, () => countOutage(this, send));
   }
-}
-
-/** 0.5.0 sends an image's name where the API describes a slug. Its clusters exist only if the real service accepts that. */
-function withImageSlug(init: RequestInit): RequestInit {
-  const body = JSON.parse(`${init.body ?? "{}"}`);
-  const image = simulatedImages.find(({ name }) => name === body.os_image);
-  return image === undefined
-    ? init
-    : { ...init, body: JSON.stringify({ ...body, os_image: getImageSlug(image) }) };
 }
