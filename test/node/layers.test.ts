@@ -35,7 +35,7 @@ const scriptLayers: Layers = [
   ["main"],
   ["program", "examples", "build"],
   ["commands"],
-  ["lab", "testbed"],
+  ["lab"],
   ["local"],
   ["operations"],
   ["clusterAccess"],
@@ -113,7 +113,7 @@ describe("import cycles", () => {
 describe("the commands", () => {
   const folder = "scripts/commands";
   // These are not commands: they find the one that the user named.
-  const dispatchers = ["table", "aliases"];
+  const dispatchers = ["table", "deployOrRehearse"];
   const imports = listImports(folder).filter(
     ({ from }) => !dispatchers.includes(findModule(folder, from)),
   );
