@@ -33,8 +33,8 @@ export type TlsOptions = {
 
 export type ConnectTlsOptions = TlsOptions & {
   readonly signal?: AbortSignal | undefined;
-  /** The ALPN protocol, or several to choose from; null offers none. */
-  readonly protocol?: string | readonly string[] | null;
+  /** The ALPN protocol; null offers none. */
+  readonly protocol?: string | null;
 };
 
 /** Without one, Node.js would create a context for each connection. */
@@ -57,7 +57,7 @@ export async function connectTls(
     host: getHost(url),
     port: getPort(url),
     servername: getServerName(url),
-    ...(protocol !== null && { ALPNProtocols: [protocol].flat() }),
+    ...(protocol !== null && { ALPNProtocols: [protocol] }),
     rejectUnauthorized: pin === null,
     secureContext: secureContext ?? defaultContext,
   });

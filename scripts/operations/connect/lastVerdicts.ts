@@ -40,7 +40,7 @@ export function updateVerdict<Kept extends LastVerdict>(
   return findings.some(({ missing }) => missing && expired.includes(missing)) ? null : last;
 }
 
-/** Releases up to 0.5.0 kept accepted members without a limit, so a cluster without the setting must not lose them after its hour. */
+/** A cluster without the setting has a grace period of an hour. Its clients must not lose their verified members that soon. */
 export function chooseVerdictGraceMs(grace: GracePeriods | null): number {
   return Math.max(grace?.chainMs ?? 0, chainGraceMsAdvised);
 }

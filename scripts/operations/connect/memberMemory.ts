@@ -31,9 +31,6 @@ type Verified = LastVerdict & {
   readonly grace: GracePeriods;
 };
 
-/** Members of 0.5.0 and earlier report none. */
-const graceDefault = { chainMs: chainGraceMsDefault, collateralMs: collateralGrace.msDefault };
-
 /**
  * @param listExpired see `Recheck.expired`
  * @param getViewAgeMs the age of what this round has used in place of the chain
@@ -55,7 +52,7 @@ export function createMemberMemory(
   /** A new key needs a view within the members' own grace period, even if that is shorter than the one for verdicts. */
   function checkNewKey(member: MemberVerdict): MemberVerdict {
     const isNew = member.pin !== null && member.pin !== verified.get(member.wallet)?.pin;
-    if (!isNew || getViewAgeMs() <= (grace ?? graceDefault).chainMs) return member;
+    if (!isNew || getViewAgeMs() <= (grace?.chainMs ?? chainGraceMsDefault)) return member;
     const finding = failed("roster", "last view", {
       expected: "a recent view of the contract",
       actual: "a member has a new key, and the chain was not read within CHAIN_GRACE_MS",
@@ -101,7 +98,7 @@ function toVerified(pin: string | null, responses: MemberResponses | undefined):
   const { member, nonce } = responses;
   const response = responses.attestation.value;
   const evidence = { member, nonce, response };
-  return { pin, evidence, grace: response.grace ?? graceDefault, ageMs: startAge() };
+  return { pin, evidence, grace: response.grace, ageMs: startAge() };
 }
 
 /** The members differ while a new setting is rolled out. */

@@ -34,8 +34,8 @@ export type WorkloadLogin = {
 
 const checkTimeoutMs = 3_000;
 const admissionTimeoutMs = 20_000;
-/** Members of earlier releases send no `caller`. Their certificates are renewed only by age. */
-const challengeSchema = z.object({ caller: callerSchema.nullish() });
+/** A member sends no `caller` if it takes the connection for anonymous. */
+const challengeSchema = z.object({ caller: callerSchema.nullable().default(null) });
 
 /**
  * @param agent the guest agent's endpoint; undefined for dstack's default
@@ -96,7 +96,6 @@ export function createWorkloadLogin(
       caller = await fetchCaller(member);
     }
     if (caller === null) throw new Error(`${member.endpoint} does not accept a new certificate`);
-    if (caller === undefined) return;
     const known = caller.roles;
     if (known === null || [...requiredRoles, ...roles].some((role) => !known.includes(role))) {
       throw new NotAllowedError(`${member.endpoint} does not know the workload's roles`);

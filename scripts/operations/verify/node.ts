@@ -28,8 +28,7 @@ export const attestationSchema = z.looseObject({
   wallet: address,
   /** null if the node has no collateral, because it has never had to verify a quote. */
   collateral: collateralSchema.nullish(),
-  /** Members of 0.5.0 and earlier report none. */
-  grace: z.object({ chainMs: count, collateralMs: count }).optional(),
+  grace: z.object({ chainMs: count, collateralMs: count }),
   /** The nonces of all requests that share this quote. */
   nonces: z.array(z.string()).max(sharedNoncesMax).optional(),
   /** The latest few checkpoints that the member signed itself. */

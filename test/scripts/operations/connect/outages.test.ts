@@ -3,6 +3,8 @@
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { unreachable } from "../../../../node/src/chain/errors.ts";
 import type { GracePeriods } from "../../../../node/src/runtime/attestation.ts";
+import { collateralGrace } from "../../../../node/src/runtime/attestation.ts";
+import { chainGraceMsDefault } from "../../../../node/src/runtime/contract/chainGrace.ts";
 import { fetchCollateral } from "../../../../node/src/tee/collateral/pccs.ts";
 import type { Enclave } from "../../../../node/src/tee/own/enclave.ts";
 import { localVerifyOptions } from "../../../../scripts/commands/shared/verifyOptions.ts";
@@ -56,7 +58,7 @@ async function createWorld(grace: GracePeriods | null = threeDays) {
   const response = {
     ...(await attestation(enclave, chain)),
     collateral,
-    grace: grace ?? undefined,
+    grace: grace ?? { chainMs: chainGraceMsDefault, collateralMs: collateralGrace.msDefault },
   };
   const wallet = enclave.wallet.address;
   const sample = records[0] ?? expect.unreachable();

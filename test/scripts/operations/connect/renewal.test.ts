@@ -133,10 +133,10 @@ test("a member moves only the caller's own connections, and none that is revoked
   await expect.poll(() => socket.destroyed).toBe(true);
 });
 
-test("a renewal is offered again after a failure, but not to a member that lacks the route", async () => {
+test("a renewal is offered again after each failure", async () => {
   const { certificate: cert, privateKey, tlsKey } = await createTlsIdentity(host);
   const pem = privateKey.export({ type: "pkcs8", format: "pem" }).toString();
-  const statuses = [503, 403, 404, 500];
+  const statuses = [503, 403, 404, 500, 502];
   const server = createServer({ cert, key: pem }, (_, response) =>
     response.writeHead(statuses.shift() ?? 500).end("{}"),
   );
@@ -154,7 +154,7 @@ test("a renewal is offered again after a failure, but not to a member that lacks
   renewal.track(socket, member, identity);
   for (const _ of [1, 2, 3, 4])
     await renewal.moveTo({ ...identity, expiresAtMs: identity.expiresAtMs + 1 });
-  expect(statuses).toEqual([500]);
+  expect(statuses).toEqual([502]);
 });
 
 test("a connection that closes before it is tracked causes no error", async () => {

@@ -333,7 +333,7 @@ test.each([
 
 test("a member reports its health to a client that offers that protocol, until it stops", async () => {
   const { member, server } = await startMember();
-  const protocol = ["dstack-cluster-health/1", "http/1.1"];
+  const protocol = "dstack-cluster-health/1";
   const socket = await connectTls(new URL(member.endpoint), { pin: member.pin, protocol });
   await once(socket, "readable");
   await server.close();
@@ -373,13 +373,9 @@ test.each([
   expect(headers).toMatchObject(expected);
 });
 
-/** Members of earlier releases send no `caller`. */
-test.each([
-  { caller: null, outcome: "does not accept a new certificate" },
-  { caller: undefined, outcome: "signed in" },
-])(
-  "a member that issues a certificate and then reports the caller $caller: $outcome",
-  async ({ caller, outcome }) => {
+test.each([null, undefined])(
+  "a sidecar is not signed in at a member that issues a certificate and then reports the caller %s",
+  async (caller) => {
     const { member } = await startMember();
     const { certificate: cert, privateKey, tlsKey } = await createTlsIdentity(host);
     const key = privateKey.export({ type: "pkcs8", format: "pem" });
@@ -397,6 +393,6 @@ test.each([
       vi.fn(),
     );
     const confirming = login.confirm({ endpoint, pin: formatPin(tlsKey) });
-    expect(await confirming.then(() => "signed in", String)).toContain(outcome);
+    await expect(confirming).rejects.toThrow("does not accept a new certificate");
   },
 );

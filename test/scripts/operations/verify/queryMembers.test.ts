@@ -7,6 +7,8 @@ import { patienceMs } from "../../../support/patience.ts";
 import { listenLocally, serveHttp } from "../../../support/servers.ts";
 import { onChain, records, stranger } from "../../commands/verify/samples.ts";
 
+const grace = { chainMs: 3_600_000, collateralMs: 0 };
+
 test("a member cannot make the verifier request other paths or hosts", async () => {
   const redirectedRequests: (string | undefined)[] = [];
   const elsewhere = await serveHttp(({ url }, response) => {
@@ -54,31 +56,31 @@ test("a member that responds with a protocol upgrade does not block the verifier
   expect(subjects.map(({ attestation }) => attestation)).toEqual([{ kind: "none", reason }]);
 });
 
-test("a shared quote counts only if it lists the verifier's nonce, and an old member makes its own", async () => {
+test("a shared quote counts only if it lists the verifier's nonce", async () => {
   const sent: Record<string, string | null> = {};
-  const serve = (name: string, listNonces: ((own: string) => string[]) | null) =>
+  const serve = (name: string, listNonces: (own: string) => string[] | undefined) =>
     serveHttp(({ url = "" }, response) => {
       const query = new URLSearchParams(url.split("?")[1]);
-      const nonce = query.get(listNonces === null ? "nonce" : "sharedNonce");
+      const nonce = query.get("sharedNonce");
       if (nonce === null) return void response.writeHead(400).end();
       sent[name] = nonce;
-      response.end(JSON.stringify({ wallet: records[0]?.id, nonces: listNonces?.(nonce) }));
+      response.end(JSON.stringify({ wallet: records[0]?.id, grace, nonces: listNonces(nonce) }));
     });
   const urls = [
     await serve("sharing", (own) => ["01", own]),
     await serve("replaying", () => ["01"]),
-    await serve("old", null),
+    await serve("alone", () => undefined),
   ];
   const members = records.map((one, at) => ({ ...one, endpoint: urls[at] ?? "" }));
   const options = { nodeUrl: null, timeoutMs: patienceMs };
   const { listedMembers } = await queryMembers({ ...onChain, members }, options);
-  const { sharing, replaying, old } = sent;
+  const { sharing, replaying, alone } = sent;
   const combined = hash("sha256", `dstack-cluster/nonces/v1,01,${sharing}`);
-  expect(listedMembers.map(({ nonce }) => nonce)).toEqual([combined, replaying, old]);
+  expect(listedMembers.map(({ nonce }) => nonce)).toEqual([combined, replaying, alone]);
 });
 
 test("a silent member gets only silenceMsMax once a quorum has responded", async () => {
-  const quote = JSON.stringify({ wallet: records[0]?.id });
+  const quote = JSON.stringify({ wallet: records[0]?.id, grace });
   const responding = await serveHttp((_, response) => response.end(quote));
   const silent = await serveHttp(() => undefined);
   const members = records.map((one, at) => ({ ...one, endpoint: at === 0 ? silent : responding }));
@@ -107,12 +109,14 @@ test("a member that registers no http URL, or refuses every nonce, only lacks it
     invalid,
     { status: 400 },
   ]);
-  expect(requestCount).toBe(4);
+  expect(requestCount).toBe(3);
 });
 
 test("an address that the contract does not list stands for a member only if it names that member's wallet", async () => {
   const query = async (wallet: string | undefined) => {
-    const nodeUrl = await serveHttp((_, response) => response.end(JSON.stringify({ wallet })));
+    const nodeUrl = await serveHttp((_, response) =>
+      response.end(JSON.stringify({ wallet, grace })),
+    );
     const members = records.map((one) => ({ ...one, endpoint: "no URL" }));
     return (await queryMembers({ ...onChain, members }, { nodeUrl, timeoutMs: patienceMs }))
       .unlistedNode;
