@@ -40,8 +40,7 @@ type FaultResult = {
 
 type RecoveryReport = {
   readonly measured: readonly FaultResult[];
-  /** Absent in reports of earlier releases. */
-  readonly chains?: readonly FaultResult[];
+  readonly chains: readonly FaultResult[];
 };
 
 type ScaleRow = {
@@ -130,7 +129,7 @@ function roundTripsTable(): Table {
   return [["round trip", "figure", "dstack-cluster", "etcd", "ratio"], ...rows];
 }
 
-export function recoveryTable({ measured, chains = [] }: RecoveryReport): Table {
+export function recoveryTable({ measured, chains }: RecoveryReport): Table {
   const rows = [...measured, ...chains].map(({ fault, subject, recoveries }) => {
     const unavailable = recoveries.map(({ unavailableMs }) => unavailableMs);
     const figures = [

@@ -29,7 +29,7 @@ export async function openComposeCluster(project: string): Promise<ComposeCluste
   };
 }
 
-/** @returns `null` while the chain is stopped, or if an earlier release's compose file started it */
+/** @returns `null` while the chain is stopped, or if its port is not published */
 async function findPublishedChain(container: string): Promise<string | null> {
   const addresses = await docker(["port", container, "8545/tcp"]).catch(ifDockerFails(""));
   const port = /^(?:127\.0\.0\.1|0\.0\.0\.0):(\d+)$/m.exec(addresses)?.[1];

@@ -59,7 +59,7 @@ test("the route refuses a wrong password, and a body without one", async () => {
 
 test.each([
   ["a proxy that terminates TLS", 200, "an intermediary terminates TLS"],
-  ["an earlier release", 404, "release 0.5.0 or later"],
+  ["a server without the route", 404, "cannot be verified: status 404"],
 ])("%s gets no password", async (_name, status, message) => {
   const { text } = await get(`${url()}/@cluster/logs/attestation`, patienceMs);
   const { certificate: cert, privateKey } = await createTlsIdentity("localhost");

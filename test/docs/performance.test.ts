@@ -5,7 +5,7 @@ test("the recovery table has a row for each condition of the chain that was meas
   const recoveries = [{ unavailableMs: 1_600, wholeMs: 3_000 }];
   const measured = [{ fault: "kill -9", subject: "ours", recoveries }];
   const chains = [{ fault: "kill -9, chain stopped", subject: "ours", recoveries }];
-  expect(recoveryTable({ measured })).toHaveLength(2);
+  expect(recoveryTable({ measured, chains: [] })).toHaveLength(2);
   expect(recoveryTable({ measured, chains }).slice(2)).toEqual([
     ["kill -9, chain stopped", "ours", "1,600", "1,600", "1,600", "3,000"],
   ]);

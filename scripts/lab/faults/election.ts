@@ -22,10 +22,7 @@ const pollMs = 50;
 
 const reportSchema = z.object({
   timeMs: z.number(),
-  /** Nodes of earlier releases do not report election events. */
-  electionEvents: z
-    .array(z.object({ timeMs: z.number(), event: z.string(), message: z.string() }))
-    .default([]),
+  electionEvents: z.array(z.object({ timeMs: z.number(), event: z.string(), message: z.string() })),
 });
 
 /**

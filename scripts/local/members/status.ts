@@ -16,8 +16,8 @@ const statusSchema = z.object({
     .object({
       endpoint: z.string(),
       mandate: z.number(),
-      /** `false` while the contract does not name this leader yet. Nodes of earlier releases do not report it. */
-      recorded: z.boolean().optional(),
+      /** `false` while the contract does not name this leader yet. */
+      recorded: z.boolean(),
     })
     .nullable(),
   commitIndex: z.number().nullable(),

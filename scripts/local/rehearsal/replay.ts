@@ -70,7 +70,7 @@ export function openReplay(path: string): Replay {
           const exchange = queues.get(identify(request))?.shift();
           if (exchange !== undefined && recorder.plan !== null)
             return respond(exchange, plan, recorder.plan, gatewayPort);
-          // Up to 0.6.0, a plan did not ask for this key.
+          // A report that was saved up to 0.6.0 lacks the request for this key.
           const [, appId] = /\/pubkey\/(\w+)$/.exec(pathname) ?? [];
           if (appId !== undefined && !queues.has(identify(request)))
             return Response.json(signEnvironmentKey(appId));

@@ -114,7 +114,7 @@ async function postInTurn(context: PostContext, run: Run, post: Post) {
 
 /**
  * A repeat gets the same job, unless the adapter has returned that job since its start. Then it gets 409 with the job's
- * id, as in earlier releases. A post without names looks the same as a second, equal job. So it counts as a repeat only
+ * id. A post without names looks the same as a second, equal job. So it counts as a repeat only
  * of an attempt that has ended without a response, and never of one that another adapter has begun since this one started.
  */
 async function postOnce(context: PostContext, run: Run, post: Post) {

@@ -141,6 +141,6 @@ async function fetchMemberEpoch(node: RegisteredNode, name: string): Promise<Mem
   if (appEpoch !== undefined) return { name, appEpoch };
   return {
     name,
-    problem: "does not report its app epoch: wait until it has started, or upgrade it to 0.4.0",
+    problem: "does not report its app epoch: wait until it has started",
   };
 }

@@ -26,7 +26,7 @@ export async function withChainGrace(
   if ("CHAIN_GRACE_MS" in given) return deployment;
   const { contract, release } = deployment;
   const { CHAIN_GRACE_MS: _, ...values } = deployment.values;
-  // An earlier release has a fixed hour.
+  // The recorded template of an earlier release lacks the variable.
   if (!hasVariable(await readTemplate(record, release), "CHAIN_GRACE_MS"))
     return { ...deployment, values };
   if (previous !== null) return deployment;

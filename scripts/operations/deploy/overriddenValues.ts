@@ -56,7 +56,7 @@ export async function describeOverridden(
     );
 }
 
-/** All members are asked, because one may lag. @returns null if none reports it, as before 0.5.0 */
+/** All members are asked, because one may lag. @returns null if none reports it, because none has rejoined or responds */
 async function fetchOverridden(urls: readonly string[]): Promise<readonly string[] | null> {
   const responses = await Promise.all(
     urls.map((url) => createNodeClient(url, responseTimeoutMs).fetchJson(statusSchema, "/status")),

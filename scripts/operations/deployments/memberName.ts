@@ -5,18 +5,13 @@ import { readJson } from "../../lib/readJson.ts";
 
 export type MemberRef = { readonly member: string; readonly endpoint?: string | null };
 
-/** Members of earlier releases report no names. */
-const membersSchema = z.array(
-  z.object({ wallet: z.string(), tokenId: z.string(), name: z.string().optional() }),
-);
+const membersSchema = z.array(z.object({ wallet: z.string(), name: z.string() }));
 
 /** @param response the body of `GET /members` */
 export function parseMemberNames(response: string): NamesByWallet {
   const members = readJson(response, membersSchema);
   if (!members.ok) return new Map();
-  return new Map(
-    members.value.map(({ wallet, tokenId, name }) => [wallet, name ?? `token-${tokenId}`]),
-  );
+  return new Map(members.value.map(({ wallet, name }) => [wallet, name]));
 }
 
 /** The member's name, or its wallet if it is no longer on the contract, and its host if that is known. */

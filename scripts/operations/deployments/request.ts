@@ -74,7 +74,7 @@ export type BuiltRequest = DeploymentRequest & Awaited<ReturnType<typeof buildRe
 
 /**
  * A variable that is sealed must not be stored in clear as well. The sealed names are not recorded, so a later run of the
- * same file without --secret would store it again. That is why YAML is refused. Earlier releases took the other forms.
+ * same file without --secret would store it again. That is why YAML is refused. The other forms get a warning.
  *
  * @param keptEnv the variables that hold unless the request has its own
  * @throws UsageError

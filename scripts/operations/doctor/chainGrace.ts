@@ -25,7 +25,7 @@ type ChainGraceOptions = {
 
 /** A member that has no view of the contract yet does not report its grace period, and does not match this. */
 const statusSchema = z.object({
-  chain: z.object({ ageMs: z.number(), graceMs: z.number().optional() }),
+  chain: z.object({ ageMs: z.number(), graceMs: z.number() }),
 });
 /** The time to notice an outage, to schedule other endpoints, and to restart the members. */
 const marginMs = 86_400_000;
@@ -39,7 +39,7 @@ export async function checkChainGrace(
     return status.kind === "none" ? [] : status.value.chain;
   });
   const reports = (await Promise.all(fetches)).flat();
-  const shortestMs = Math.min(...reports.map(({ graceMs = chainGraceMsDefault }) => graceMs));
+  const shortestMs = Math.min(...reports.map(({ graceMs }) => graceMs));
   if (shortestMs > Math.max(chainGraceMsDefault, delayMs) || shortestMs >= chainGraceMsMax)
     return [];
   const advisedMs = Math.min(Math.max(chainGraceMsAdvised, delayMs + marginMs), chainGraceMsMax);
@@ -48,15 +48,12 @@ export async function checkChainGrace(
     delayMs < shortestMs
       ? ""
       : `, and a change of RPC_URLS waits ${format(delayMs)} for the timelock`;
-  const upgrade = reports.some(({ graceMs }) => graceMs === undefined)
-    ? "upgrade the members, and "
-    : "";
   const command = formatCommand(`CHAIN_GRACE_MS=${advisedMs}`);
   return [
     doubtful(
       "chain grace",
       `apps lose their access after ${format(shortestMs)} without the chain${delay}`,
-      `${upgrade}run \`${command}\`, which also lets a host hide a revocation at its member for ${format(advisedMs)}`,
+      `run \`${command}\`, which also lets a host hide a revocation at its member for ${format(advisedMs)}`,
     ),
   ];
 }

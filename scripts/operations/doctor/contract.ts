@@ -150,6 +150,6 @@ export function checkKmsRoot(
   return doubtful(
     "KMS root",
     `the KMS has announced a new root for epoch ${latest}`,
-    "upgrade now if a member runs 0.2.0 or older, because it would lose its wallet; see docs/kms-rotation.md",
+    "prepare the cluster for it, as docs/kms-rotation.md describes",
   );
 }

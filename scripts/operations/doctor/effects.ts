@@ -11,10 +11,9 @@ const groupSchema = z.object({
   ageMs: z.number(),
 });
 const failureSchema = groupSchema.omit({ effect: true }).extend({ what: z.string() });
-/** Members of earlier releases lack the fields. */
 const healthSchema = z.object({
-  failingEffects: z.array(groupSchema).nullish(),
-  serviceFailures: z.array(failureSchema).default([]),
+  failingEffects: z.array(groupSchema).nullable(),
+  serviceFailures: z.array(failureSchema),
 });
 const reportSchema = z.object({
   effects: z.array(
@@ -46,7 +45,7 @@ export async function checkEffects(
     if (health.kind === "none") return [];
     const groups = health.value.failingEffects;
     const others = health.value.serviceFailures.map((each) => diagnoseFailure(memberName, each));
-    if (groups == null) return others;
+    if (groups === null) return others;
     if (groups.length === 0)
       return [healthy("effects", "no effect of a service is failing"), ...others];
     // With permissions on, only root may read the errors.

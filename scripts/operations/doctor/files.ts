@@ -13,8 +13,8 @@ const filesSchema = z.object({
   checkedAgoMs: z.number(),
   repairedValues: z.number(),
 });
-/** Members of earlier releases lack the field. */
-const healthSchema = z.object({ files: filesSchema.nullish(), condition: z.string().optional() });
+/** `files` is null until the member has started. */
+const healthSchema = z.object({ files: filesSchema.nullable(), condition: z.string().optional() });
 
 type Files = z.infer<typeof filesSchema>;
 type Member = {
@@ -67,8 +67,8 @@ async function fetchHealth(
     return response.status === 503 ? { ...response, status: 200 } : response;
   });
   const health = await client.fetchJson(healthSchema, "/health?verbose");
-  if (health.kind === "none") return { isHealthy: false, files: null };
-  const { files = null, condition } = health.value;
+  if (health.kind === "none") return { isHealthy: isServing, files: null };
+  const { files, condition } = health.value;
   return { isHealthy: isServing, files, isRestoring: condition === "restoring" };
 }
 
@@ -106,21 +106,17 @@ function diagnoseRestart(reports: readonly Report[]): Diagnosis {
       "restart",
       `a quorum remains without ${nameAll(notReady)}, so it is safe to restart one of ${nameAll(safe)}`,
     );
-  const unknown = reports.filter(({ files }) => files === null);
-  const notes = [
+  return healthy(
+    "restart",
     reports.length < 3
       ? "a restart loses nothing, but writes stop until the member is back"
       : "it is safe to restart one member",
-    ...(unknown.length === 0
-      ? []
-      : [`the release of ${nameAll(unknown)} does not report its files`]),
-  ];
-  return healthy("restart", notes.join("; "));
+  );
 }
 
 function isReady({ isHealthy, files, member, otherHolder }: Report): boolean {
   const isLeaving = otherHolder !== undefined && (member.departing || member.revoked);
-  return isHealthy && files?.ok !== false && !isLeaving;
+  return isHealthy && files?.ok === true && !isLeaving;
 }
 
 /** Applies the rule of `deploy` and `join`, as this member's holder would. Names need not be unique, so positions stand in. */

@@ -8,8 +8,8 @@ const spaceSchema = z.object({
   nearlyFull: z.array(z.object({ owner: z.string(), percent: z.number() })),
   unfinishedDrops: z.array(z.object({ owner: z.string(), scope: z.string() })),
 });
-/** Members of earlier releases lack the field. */
-const healthSchema = z.object({ space: spaceSchema.nullish() });
+/** `space` is null until the member has started. */
+const healthSchema = z.object({ space: spaceSchema.nullable() });
 
 export async function checkShares(
   members: readonly { readonly member: { readonly endpoint: string } }[],

@@ -10,7 +10,7 @@ const keysSchema = z.object({
   canRecover: canRecoverSchema,
 });
 
-/** Any member may write a scheduled backup, so each must name the standby. Members of earlier releases lack the route. */
+/** Any member may write a scheduled backup, so each must name the standby. */
 export async function checkStandby(
   members: readonly { readonly member: { readonly endpoint: string } }[],
   timeoutMs: number,

@@ -11,7 +11,7 @@ const healthSchema = z.object({
 });
 
 /**
- * Passes if no member reports a confirmed cluster time, as in earlier releases.
+ * Passes if no member reports a confirmed cluster time.
  * @throws Error if the clock is far from the cluster time
  */
 export async function requireRightClock(market: Pick<Market, "raw">): Promise<void> {

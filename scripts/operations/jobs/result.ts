@@ -7,7 +7,7 @@ import type { Content } from "../worker/content.ts";
 
 type ResultFiles = {
   readonly result: readonly string[];
-  readonly resultNames?: readonly string[] | null;
+  readonly resultNames: readonly string[] | null;
 };
 
 /**

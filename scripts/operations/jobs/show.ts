@@ -28,11 +28,8 @@ export type JobView = {
   readonly endsAt: number;
   /** The CIDs of the result files. */
   readonly result: readonly string[];
-  /**
-   * The paths of the result files in `/output`; null if the worker reported none. Members of earlier releases omit this
-   * field.
-   */
-  readonly resultNames?: readonly string[] | null;
+  /** The paths of the result files in `/output`; null if the worker reported none. */
+  readonly resultNames: readonly string[] | null;
   /** Whether the job is waiting for the jobs in `after`, or for the time `notBefore` (in seconds). */
   readonly isPostponed?: boolean;
   readonly after?: readonly string[];
@@ -81,7 +78,7 @@ export async function inspectJob(
 ): Promise<JobDetails> {
   const job = await fetchJob(market, id);
   const output = await fetchOutput(market, id);
-  const files = byCid ? { result: job.result } : job;
+  const files = byCid ? { result: job.result, resultNames: null } : job;
   const unwritten = dir === undefined ? [] : await writeResult(content, files, dir);
   const { chain } = job;
   const feePercent = chain === null ? 0 : await readJobFee(rpc, chain.book, id).catch(() => null);

@@ -78,9 +78,6 @@ const rosterSchema = z.discriminatedUnion("format", [
   }),
 ]);
 
-/** Recognises roster files of the first release, which have `coldTerm` instead of `beginning`. */
-const firstReleaseSchema = z.object({ format: z.literal(1), term: count, coldTerm: count });
-
 export type SavedRoster = Readonly<z.infer<typeof rosterSchema>>;
 export type SavedRecovery = Readonly<z.infer<typeof recoverySchema>>;
 
@@ -187,7 +184,7 @@ function toSavedMember({ slot, wallet, revoked }: SavedRoster["members"][number]
   return { slot, wallet: lowerCase(wallet), revoked };
 }
 
-/** Uses the file format for the contract's version. Earlier releases can still read format 1. */
+/** Uses the file format for the contract's version. */
 export function toSavedRoster({
   contractVersion,
   beginnings,
@@ -205,14 +202,8 @@ export function toSavedRoster({
 
 /** @throws Error that says what in the file differs from the format of `writeRoster` */
 export async function loadRoster(path: string): Promise<SavedRoster> {
-  const text = readText(path);
-  const parsed = readJson(text, rosterSchema);
+  const parsed = readJson(readText(path), rosterSchema);
   if (parsed.ok) return parsed.value;
-  if (readJson(text, firstReleaseSchema).ok) {
-    throw new Error(
-      `${path} was saved by build d805584, whose members signed other checkpoints: expected that build's \`npm run verify-receipt\` to check it`,
-    );
-  }
   throw new Error(`${path} is not a saved roster: ${parsed.problem}`);
 }
 

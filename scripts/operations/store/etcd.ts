@@ -299,12 +299,8 @@ function describeRefusal(response: HttpResponse): string {
     return `${url} responded with status ${status} and no JSON: ${explanation ?? "is it an etcd client URL?"}`;
   }
   const { error, message, detail, code } = fields;
-  if (code === "request.unknownPath" && path.includes("/last-signed"))
-    return `${url} runs a release that does not keep its last signed state: restore the last backup`;
-  if (code === "request.unknownPath" && path.includes("/@cluster/effects"))
-    return `${url} runs a release that does not list effects: upgrade that member`;
   if (code === "request.unknownPath" && path.includes("/@cluster/"))
-    return `${url} runs a release without backups: upgrade that member, or use \`dstack-cluster store\``;
+    return `${url} lacks the route ${path}: expected a member of 0.7.0 or later`;
   const reason = printable(String(message ?? error ?? detail ?? `status ${status}`));
   if (readCondition(fields) === "noToken")
     return `${url}: permissions are on: expected --user or --token`;

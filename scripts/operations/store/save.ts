@@ -48,7 +48,7 @@ export async function readKeys({ request }: Etcd, prefix: string) {
   // All pages are read at the revision of this first read.
   const { revision } = (await readPage(request, { ...range, keys_only: true }, 1)).header;
   const leftOut: LeftOut = new Map();
-  // A range that spans the cluster's own keys skips them, except in earlier releases. So they are read separately.
+  // Members skip the cluster's own keys in a range that spans them, so those are read separately. etcd does not skip them.
   const spansServiceKeys = servicesPrefix.startsWith(prefix) && prefix !== servicesPrefix;
 
   async function* keys(): AsyncGenerator<SavedKey> {
@@ -99,7 +99,7 @@ async function readPage(request: Etcd["request"], range: Range, limit: number): 
         cause: error,
       });
     }
-    if (limit === 1 || !hasCondition(error, "answerTooLarge")) throw error;
+    if (limit === 1 || !hasCondition(error, "rangeTooLarge")) throw error;
     return await readPage(request, range, Math.ceil(limit / 4));
   }
 }

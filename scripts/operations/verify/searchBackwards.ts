@@ -20,9 +20,6 @@ export type Search<Item> = {
 
 const requestsMax = 50;
 
-export const oldEventsRemedy =
-  "run `verify` with a further --rpc that returns the events of all blocks in one query, or move to a new contract, as in docs/move.md";
-
 /**
  * Each endpoint is searched from its own newest block. They agree on the contract's state, but the state's block may come
  * from one that is stuck, or lies.

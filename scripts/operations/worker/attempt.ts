@@ -170,17 +170,14 @@ async function fetchInputs(
   }
 }
 
-/**
- * Submits the result with its file names, or without them if they are refused, as they are by members of earlier
- * releases.
- */
+/** Submits the result with its file names, or without them if they are invalid or make the request too large. */
 async function submitWithNames(
   submit: (names?: readonly string[]) => Promise<unknown>,
   paths: readonly string[],
 ): Promise<unknown> {
   if (paths.length === 0 || !resultPaths.safeParse(paths).success) return submit();
   return submit(paths).catch((error: unknown) => {
-    if (error instanceof RefusedError && [400, 413].includes(error.status)) return submit();
+    if (error instanceof RefusedError && error.status === 413) return submit();
     throw error;
   });
 }

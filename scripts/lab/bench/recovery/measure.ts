@@ -95,7 +95,7 @@ export async function measureChainRecoveries(
 
 /**
  * The leader is killed at the beginning of a block interval, which is the worst case. The chain is restored before the
- * killed member restarts, because earlier releases cannot start without it.
+ * killed member restarts.
  */
 async function measureChainRecovery(
   system: BenchSystem,

@@ -91,7 +91,7 @@ async function compareWithRelease(
   return findChangedFields(fields, expected);
 }
 
-/** Nodes up to 0.4.0 took these lists with other separators as one entry. Rendering quotes them. */
+/** A file that was rendered up to 0.4.0 may have these lists with other separators, which rendering now quotes. */
 function withoutMisreadLists({ CLIENT_CA: _, ...values }: ClusterValues): ClusterValues {
   const lists = Object.entries(values).filter(([name]) => name.endsWith("RPC_URLS"));
   return {

@@ -2,7 +2,6 @@
 import { anyVersionHash } from "../../../../node/src/stateMachine/etcd/anyVersion.ts";
 import type { Warning } from "../audit/facts.ts";
 import { describeController } from "../audit/summary.ts";
-import { oldEventsRemedy } from "../searchBackwards.ts";
 import type { Grant, PrivateGrants } from "./listPrivateGrants.ts";
 
 export function formatGrants(list: PrivateGrants): readonly string[] {
@@ -68,5 +67,7 @@ export function describeCoverage({
 /** A restore alone is not a warning, because nothing could ever remove it. */
 export function findGrantWarnings(list: PrivateGrants): readonly Warning[] {
   if (list.isComplete || list.hasAllEvents) return [];
-  return [{ topic: "private grants", found: describeCoverage(list), remedy: oldEventsRemedy }];
+  const remedy =
+    "run `verify` with a further --rpc that returns the events of all blocks in one query, or move to a new contract, as in docs/move.md";
+  return [{ topic: "private grants", found: describeCoverage(list), remedy }];
 }

@@ -17,7 +17,7 @@ export function observedNode(number: number, change: Partial<ObservedNode> = {})
 }
 
 export function followerStatus(leader: number, term: number): NonNullable<ObservedNode["status"]> {
-  const known = { endpoint: nodeUrl(leader), mandate: term };
+  const known = { endpoint: nodeUrl(leader), mandate: term, recorded: true };
   return {
     node: { slot: null },
     role: "follower",

@@ -12,14 +12,10 @@ import { roster, sampleProof, sampleReceipt } from "./samples.ts";
 const directory = sharedFolder();
 let receiptFile: string;
 let rosterFile: string;
-let firstRosterFile: string;
 
 beforeAll(async () => {
   receiptFile = await write("receipt.json", await sampleReceipt(7));
   rosterFile = await write("roster.json", roster);
-  const { chainId, contract, block, mandate: term, members } = roster;
-  const first = { format: 1, chainId, contract, block, term, coldTerm: 0, members };
-  firstRosterFile = await write("first.json", first);
 });
 
 async function write(name: string, value: unknown): Promise<string> {
@@ -125,7 +121,6 @@ test.each<readonly [args: () => readonly string[], complaint: RegExp]>([
     /cannot be used with --roster/,
   ],
   [() => [receiptFile, "--roster", receiptFile], /receipt\.json is not a saved roster: .*/],
-  [() => [receiptFile, "--roster", firstRosterFile], /first\.json was saved by build d805584/],
   [() => [join(directory, "none"), "--roster", rosterFile], /none: there is no such file/],
   [() => [receiptFile, "--data-dir", directory], /there is no local cluster in .*--roster FILE/],
 ])("invalid arguments exit with 2", async (args, complaint) => {

@@ -21,9 +21,8 @@ const faultMs = Date.now() - 60 * minuteMs;
 
 type Event = readonly [minutesAfterFault: number, event: string, message: string];
 
-/** A member with these events, or without the field as in earlier releases. */
-async function member(number: number, events: readonly Event[] | null, clockAheadMs = 0) {
-  const electionEvents = events?.map(([minutes, event, message]) => {
+async function member(number: number, events: readonly Event[], clockAheadMs = 0) {
+  const electionEvents = events.map(([minutes, event, message]) => {
     return { timeMs: faultMs + minutes * minuteMs + clockAheadMs, event, message };
   });
   const url = await serveHttp((_, response) => {
@@ -66,9 +65,9 @@ test.each([-30, 30])("a member's clock that is off by %d minutes is corrected", 
   ]);
 });
 
-test("members of earlier releases and unreachable members add no steps to the election timeline", async () => {
+test("members without events and unreachable members add no steps to the election timeline", async () => {
   const url = await serveHttp(({ socket }) => socket.destroy());
-  expect(await collectSteps(await member(2, null), observedNode(3, { url }))).toEqual([]);
+  expect(await collectSteps(await member(2, []), observedNode(3, { url }))).toEqual([]);
 });
 
 test("the timeline waits for the voters to be logged if the new leader serves first", async () => {

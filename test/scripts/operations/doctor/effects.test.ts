@@ -20,11 +20,15 @@ test.each([
   "a service's failure with the reason %s and the age %i ms is %s",
   async (reason, ageMs, result) => {
     const serviceFailures = [{ service: "lots", what: "a part", reason, count: 1_000, ageMs }];
-    expect(await diagnose({ serviceFailures })).toMatchObject([{ check: "lots: a part", result }]);
+    expect(await diagnose({ serviceFailures, failingEffects: null })).toMatchObject([
+      { check: "lots: a part", result },
+    ]);
   },
 );
 
-test("a member of 0.6.0 is judged by its effects alone", async () => {
-  expect(await diagnose({ failingEffects: [] })).toMatchObject([{ result: "well" }]);
-  expect(await diagnose({ failingEffects: null })).toEqual([]);
+test("only the leader reports that no effect is failing", async () => {
+  expect(await diagnose({ serviceFailures: [], failingEffects: [] })).toMatchObject([
+    { result: "well" },
+  ]);
+  expect(await diagnose({ serviceFailures: [], failingEffects: null })).toEqual([]);
 });

@@ -22,6 +22,7 @@ const submittedJob: JobView = {
   token: null,
   endsAt: 1_000_000_000,
   result: [],
+  resultNames: null,
   lastError: null,
   disputeReason: null,
   chain: { book, closedIn: null },

@@ -87,7 +87,7 @@ test("the output of a failure is shared if the job has no reward, or the worker 
   expect(await runFailingJob({ reward: "1", exitCode: 1, shareFailures: true })).toEqual(shared);
 });
 
-/** Runs a job for a member of an earlier release, which refuses names. @returns the calls that carried its results */
+/** Runs a job for a member that finds a request with names too large. @returns the calls that carried its results */
 async function runSuccessfulJob(reward: string, options: { readonly shareOutput?: true } = {}) {
   const request = { kind: "wasm", module: "a".repeat(32), deadline: 1 };
   const job = {
@@ -100,8 +100,8 @@ async function runSuccessfulJob(reward: string, options: { readonly shareOutput?
     if (route.endsWith("/complete")) calls.push(body.names ?? "no names");
     if (body.names === undefined) return { fence: 1, leaseMs: 3_600_000, job, wanted: "run" };
     const problem = {
-      status: 400,
-      code: "request.invalid",
+      status: 413,
+      code: "request.tooLarge",
       title: "",
       outcome: "definite",
     } as const;
