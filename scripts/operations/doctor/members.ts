@@ -10,6 +10,7 @@ import { exitReportSchema } from "../../../node/src/runtime/report/memberLog.ts"
 import { readCertificateKey } from "../../../node/src/transport/identity.ts";
 import { anyKey, connectTls } from "../../clusterAccess/tls.ts";
 import { describeError } from "../../lib/failure.ts";
+import { isTooOld, oldestRelease } from "../../lib/oldestRelease.ts";
 import { createViemActions } from "../../lib/viem.ts";
 import { findMissingEntries, type Measurements } from "../deploy/allowlists.ts";
 import type { Address, Bytes32, Deployment } from "../deploy/deployment.ts";
@@ -193,6 +194,7 @@ export function checkGas(
 }
 
 const statusSchema = z.object({
+  node: z.object({ version: z.string() }).optional(),
   waitingFor: z.string().optional(),
   attestation: z.string().optional(),
   lastExit: exitReportSchema.optional(),
@@ -219,6 +221,11 @@ export async function checkClientEndpoint(
   const logsRemedy = `read its log with \`dstack-cluster logs ${name}\``;
   if (startFailure !== null)
     return failure(check, `${endpoint}: ${describeStartFailure(startFailure)}`, logsRemedy);
+  const version = status.kind === "none" ? undefined : status.value.node?.version;
+  if (version !== undefined && isTooOld(version)) {
+    const found = `${endpoint} runs a release before ${oldestRelease}, so the other checks of it are not reliable`;
+    return failure(check, found, "upgrade the members, as in docs/upgrade.md");
+  }
   const lastExit = status.kind === "none" ? undefined : status.value.lastExit;
   const isRecent = lastExit !== undefined && Date.now() - Date.parse(lastExit.time) < recentExitMs;
   const exit = isRecent ? describeLastExit(lastExit) : null;

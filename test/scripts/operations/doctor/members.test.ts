@@ -34,3 +34,14 @@ test("a member whose leader is not recorded gets a warning with the reason", asy
   expect(diagnosis.result).toBe("doubtful");
   expect(diagnosis.found).toContain(`on the chain since ${unrecorded.since} (no block)`);
 });
+
+test.each([
+  ["0.6.0", "ill"],
+  ["0.7.0", "well"],
+  ["0.10.0", "well"],
+])("a serving member of %s is %s", async (version, result) => {
+  const status = JSON.stringify({ node: { version } });
+  const endpoint = await serveHttp((_, response) => response.end(status));
+  const diagnosis = await checkClientEndpoint({ name: "node3", member: { endpoint } }, patienceMs);
+  expect(diagnosis.result).toBe(result);
+});
