@@ -77,11 +77,9 @@ function checkTooManyUnknownFields(schema: z.ZodType, input: unknown): string | 
 const jsonSchemaCache = new WeakMap<z.ZodType, JsonSchema>();
 
 export function toJsonSchema(schema: z.ZodType): JsonSchema {
-  const cached = jsonSchemaCache.get(schema);
-  if (cached !== undefined) return cached;
-  const generated = z.toJSONSchema(schema, { io: "input", unrepresentable: "any" });
-  jsonSchemaCache.set(schema, generated);
-  return generated;
+  return jsonSchemaCache.getOrInsertComputed(schema, () =>
+    z.toJSONSchema(schema, { io: "input", unrepresentable: "any" }),
+  );
 }
 
 /** The schema at a path; undefined if several are possible. */

@@ -64,9 +64,7 @@ export function watchTable(
     const row = value === null ? null : tryReadRow(field, key, value);
     // The service did not write this value, and its schema rejects it. Send the whole current table instead.
     if (row === undefined) return watchTable(definition, call, request, local, null);
-    const changes = events.get(modRevision);
-    if (changes === undefined) events.set(modRevision, [{ id, row }]);
-    else changes.push({ id, row });
+    events.getOrInsert(modRevision, []).push({ id, row });
   }
   return { events: toChangeEvents(events), upTo };
 }

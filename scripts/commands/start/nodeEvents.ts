@@ -31,11 +31,10 @@ export function createNodeEventReader(folder: string, sinceMs: number): ReadEven
   const readers = new Map<string, readonly ReadEvents[]>();
 
   function readNode(node: string): readonly NodeEvent[] {
-    const ownReaders = readers.get(node) ?? [
+    const ownReaders = readers.getOrInsertComputed(node, () => [
       followLog(node, join(folder, node, "node.log")),
       followExits(node, join(folder, node, "exit")),
-    ];
-    readers.set(node, ownReaders);
+    ]);
     return ownReaders.flatMap((read): readonly NodeEvent[] => {
       try {
         return read();

@@ -52,9 +52,7 @@ export function createDepartures(context: Context, signal: AbortSignal): Departu
 
   return {
     getOrStart(number, wallet) {
-      const departure = inProgress.get(number) ?? start(number, wallet);
-      inProgress.set(number, departure);
-      return departure;
+      return inProgress.getOrInsertComputed(number, () => start(number, wallet));
     },
     isInProgress: (number) => inProgress.has(number),
   };

@@ -45,9 +45,7 @@ export async function startPeerProxy(options: PeerProxyOptions): Promise<PeerPro
 
   function link(from: number, to: number): Link {
     const linkKey = `${from} to ${to}`;
-    const existingLink = links.get(linkKey) ?? createLink();
-    links.set(linkKey, existingLink);
-    return existingLink;
+    return links.getOrInsertComputed(linkKey, () => createLink());
   }
 
   function accept(socket: Socket, to: number): void {

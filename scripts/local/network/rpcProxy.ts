@@ -131,7 +131,5 @@ export async function startRpcProxy(options: {
 }
 
 async function readBody(message: IncomingMessage): Promise<string> {
-  const chunks: Buffer[] = [];
-  for await (const chunk of message as AsyncIterable<Buffer>) chunks.push(chunk);
-  return Buffer.concat(chunks).toString("utf8");
+  return Buffer.concat(await Array.fromAsync<Buffer>(message)).toString("utf8");
 }

@@ -172,9 +172,7 @@ function createRegistry() {
   const health = watchHealth(() => [...instances.values()], gatewayLimits.healthMs);
 
   function getCallers(instanceId: string): Set<Socket> {
-    const known = callers.get(instanceId) ?? new Set();
-    callers.set(instanceId, known);
-    return known;
+    return callers.getOrInsertComputed(instanceId, () => new Set());
   }
 
   function listCandidates({ id, domain }: Destination): readonly Instance[] {

@@ -88,8 +88,7 @@ function createAccountRoutes({ catalog, cvms, conditions, dishonesty }: Service)
       const { id, kms_type } = catalog.kmsInfo;
       if (![id, kms_type].includes(req.param("kms"))) throw new Refusal(404, null, "KMS not found");
       const appId = appIdSchema.parse(req.param("appId"));
-      const firstMs = firstRequestsMs.get(appId) ?? performance.now();
-      firstRequestsMs.set(appId, firstMs);
+      const firstMs = firstRequestsMs.getOrInsertComputed(appId, () => performance.now());
       if (performance.now() - firstMs < conditions.kmsLagMs)
         throw new Refusal(409, "ERR-12-008", "The registration is not final yet");
       const rootEpoch =

@@ -73,8 +73,7 @@ export function createVerifier(options: VerifyOptions): Verifier {
           withCombinedViews(withSharedBlockReads(withRateLimitRetries(rpc, options.timeoutMs))),
         );
         const quorum = chooseRpcQuorum(options, endpoints.length);
-        const memory = memories.get(contract) ?? createChainMemory();
-        memories.set(contract, memory);
+        const memory = memories.getOrInsertComputed(contract, () => createChainMemory());
         const { requireCurrent } = guard;
         const current = openContract(patient, contract, quorum, { ...memory, requireCurrent });
         return lastView.wrap(guard.wrap(memory.wrap(current)));

@@ -12,9 +12,7 @@ const passwordFiles = new Map<string, Promise<number | null>>();
 
 /** @returns a file descriptor, which stays open; null if `cast` has to ask, as on macOS */
 export function openPasswordFile(keystore: string): Promise<number | null> {
-  const file = passwordFiles.get(keystore) ?? askAndSave();
-  passwordFiles.set(keystore, file);
-  return file;
+  return passwordFiles.getOrInsertComputed(keystore, () => askAndSave());
 }
 
 async function askAndSave(): Promise<number | null> {

@@ -51,8 +51,7 @@ export function createAdmissionReader(
     const { admission } = await readWithQuorum(endpoints, quorum, {
       query: async (endpoint) => {
         const block = await readNewestBlock(endpoint);
-        const cache = caches.get(endpoint) ?? createBlockCache();
-        caches.set(endpoint, cache);
+        const cache = caches.getOrInsertComputed(endpoint, () => createBlockCache());
         const calls = createViewCalls(endpoint, contract);
         return { block, admission: await readAdmissionAt(calls, cache, request, block) };
       },

@@ -57,8 +57,7 @@ export function createSharedWallets(
   return async (wallet, rpcUrls) => {
     if (rpcUrls === undefined) return homeChainFactory(wallet);
     const name = rpcUrls.join();
-    const factory = otherChainFactories.get(name) ?? openOtherChain(rpcUrls);
-    otherChainFactories.set(name, factory);
+    const factory = otherChainFactories.getOrInsertComputed(name, () => openOtherChain(rpcUrls));
     factory.catch(() => otherChainFactories.delete(name));
     return (await factory)(wallet);
   };

@@ -36,9 +36,7 @@ const workPerStep = 1_000;
 const feeds = new WeakMap<StoreAccess, ChangeFeed>();
 
 export function getChangeFeed(store: StoreAccess): ChangeFeed {
-  const feed = feeds.get(store) ?? new ChangeFeed(store);
-  feeds.set(store, feed);
-  return feed;
+  return feeds.getOrInsertComputed(store, () => new ChangeFeed(store));
 }
 
 export class ChangeFeed {

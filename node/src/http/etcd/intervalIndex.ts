@@ -30,8 +30,7 @@ export function emptyIndex<Item>(): IntervalIndex<Item> {
 
 export function addItem<Item>(index: IntervalIndex<Item>, interval: Interval, item: Item): void {
   const { from, to } = interval;
-  if (to === keyAfter(from))
-    index.byKey.set(from, (index.byKey.get(from) ?? new Set<Item>()).add(item));
+  if (to === keyAfter(from)) index.byKey.getOrInsertComputed(from, () => new Set()).add(item);
   else index.root = withItem(index.root, interval, item);
 }
 

@@ -42,8 +42,7 @@ export function createSendBacklog(bytesMax: number): SendBacklog {
   let totalBytes = 0;
 
   function add({ address, bytes }: BacklogEntry, sign: 1 | -1): Set<object> {
-    const usage = addresses.get(address) ?? { bytes: 0, clients: new Set() };
-    addresses.set(address, usage);
+    const usage = addresses.getOrInsertComputed(address, () => ({ bytes: 0, clients: new Set() }));
     usage.bytes += sign * bytes;
     totalBytes += sign * bytes;
     return usage.clients;

@@ -28,8 +28,7 @@ export function openStreamMemory(
   { service, address, signal }: Call,
   onEvicted: (error: EtcdError) => void,
 ): StreamMemory {
-  const budget = budgets.get(service) ?? createSendBacklog(streamBytesMax);
-  budgets.set(service, budget);
+  const budget = budgets.getOrInsertComputed(service, () => createSendBacklog(streamBytesMax));
   let heldBytes = 0;
   let isOpen = !signal.aborted;
 

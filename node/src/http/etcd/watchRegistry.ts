@@ -34,8 +34,7 @@ export function countWatches(service: NodeApi): WatchCounts {
  */
 export function register(stream: WatchStream): () => void {
   const { service } = stream.call;
-  const registry = registries.get(service) ?? openRegistry(service);
-  registries.set(service, registry);
+  const registry = registries.getOrInsertComputed(service, () => openRegistry(service));
   registry.streams.add(stream);
   return () => {
     registry.streams.delete(stream);

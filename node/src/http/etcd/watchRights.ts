@@ -43,14 +43,7 @@ export function areCurrent({ records }: WatchRights, lookup: Lookup): boolean {
 /** Reads each record once for all streams that are checked together. Use the result only within one read of the store. */
 export function shareLookup(lookup: Lookup): Lookup {
   const records = new Map<Bytes, Bytes | null>();
-  return (key) => {
-    let value = records.get(key);
-    if (value === undefined) {
-      value = lookup(key);
-      records.set(key, value);
-    }
-    return value;
-  };
+  return (key) => records.getOrInsertComputed(key, lookup);
 }
 
 /**

@@ -92,9 +92,7 @@ const types: Readonly<Record<string, string>> = {
 const bodies = new Map<Name, string>();
 
 function readConsoleFile(name: Name): string {
-  const body = bodies.get(name) ?? readFileSync(files[name], "utf8");
-  bodies.set(name, body);
-  return body;
+  return bodies.getOrInsertComputed(name, () => readFileSync(files[name], "utf8"));
 }
 
 /** Browsers list HTML explicitly in `Accept`. Programs that accept any type get JSON. */

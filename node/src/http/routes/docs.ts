@@ -77,8 +77,7 @@ const assetCache = new Map<string, Promise<Asset>>();
  * @throws RequestError request.unknownPath
  */
 export async function docsFile(name: string, cachedEtags = ""): Promise<HttpResponse> {
-  const asset = assetCache.get(name) ?? readAsset(name);
-  assetCache.set(name, asset);
+  const asset = assetCache.getOrInsertComputed(name, () => readAsset(name));
   const { type, body, etag } = await asset.catch((error: unknown) => {
     assetCache.delete(name);
     throw error;

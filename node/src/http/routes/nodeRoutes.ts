@@ -256,11 +256,9 @@ async function metrics({ service }: AppOptions): Promise<HttpResponse> {
 const descriptions = new WeakMap<RouteDependencies["endpoints"], HttpResponse>();
 
 function openapi({ endpoints, service }: RouteDependencies): HttpResponse {
-  const cached = descriptions.get(endpoints);
-  if (cached !== undefined) return cached;
-  const response = jsonResponse(describeApi(endpoints, service.status().node.version));
-  descriptions.set(endpoints, response);
-  return response;
+  return descriptions.getOrInsertComputed(endpoints, () =>
+    jsonResponse(describeApi(endpoints, service.status().node.version)),
+  );
 }
 
 function consoleFile(_dependencies: RouteDependencies, context: Context): HttpResponse {

@@ -65,8 +65,7 @@ export function trackMemberReads(options: MemberReadsOptions): MemberReads {
 
   async function askIfDue(boot: Boot): Promise<void> {
     const never: Peer = { askedMs: Number.NEGATIVE_INFINITY, hasFailed: false, read: null };
-    const peer = peers.get(boot.bootKey) ?? never;
-    peers.set(boot.bootKey, peer);
+    const peer = peers.getOrInsert(boot.bootKey, never);
     const askedMs = nowMs();
     const pauseMs = askEveryMs[canReadChain() ? "reading" : "blind"];
     if (askedMs - peer.askedMs < (peer.hasFailed ? askEveryMs.failed : pauseMs)) return;

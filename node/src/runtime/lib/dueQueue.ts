@@ -42,7 +42,7 @@ export function createDueQueue<Item>(startMs: number): DueQueue<Item> {
       remove(item);
       const slot = Math.max(firstSlot, Math.ceil(dueMs / slotMs));
       slotByItem.set(item, slot);
-      itemsBySlot.set(slot, (itemsBySlot.get(slot) ?? new Set<Item>()).add(item));
+      itemsBySlot.getOrInsertComputed(slot, () => new Set()).add(item);
     },
     delete: remove,
     take(nowMs) {

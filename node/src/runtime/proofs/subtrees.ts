@@ -24,21 +24,11 @@ export function createSubtreeCache(): SubtreeHashCache {
   const cache = new Map<number, Map<number, Hash>>();
   let firstLeaf = 0;
 
-  function getSubtrees(width: number): Map<number, Hash> {
-    const cached = cache.get(width);
-    if (cached !== undefined) return cached;
-    const emptySubtrees = new Map<number, Hash>();
-    cache.set(width, emptySubtrees);
-    return emptySubtrees;
-  }
-
   return {
     getOrCompute(start, width, compute) {
       if (width < widthMin || start < firstLeaf) return compute();
-      const subtrees = getSubtrees(width);
-      const cached = subtrees.get(start) ?? compute();
-      subtrees.set(start, cached);
-      return cached;
+      const subtrees = cache.getOrInsertComputed(width, () => new Map());
+      return subtrees.getOrInsertComputed(start, compute);
     },
     forget(start) {
       if (start === firstLeaf) return;

@@ -120,8 +120,7 @@ export function createTimingTracker(nowMs: () => number): TimingTracker {
     observe(name, seconds, labels) {
       const key = findWindowKey(name, labels);
       if (key === undefined) return;
-      const window = windows.get(key) ?? createLatencyWindow(nowMs());
-      windows.set(key, window);
+      const window = windows.getOrInsertComputed(key, () => createLatencyWindow(nowMs()));
       window.add(seconds * 1_000);
     },
     tick({ isHealthy, leader }) {

@@ -96,8 +96,7 @@ function createPathCounters(nowMs: () => number) {
     [...paths.values()].reduce((total, path) => total + path[counter], 0);
   return {
     countRequest(gateway: string): { failed: number } {
-      const path = paths.get(gateway) ?? { relayed: 0, failed: 0, lastUsedMs: 0 };
-      paths.set(gateway, path);
+      const path = paths.getOrInsert(gateway, { relayed: 0, failed: 0, lastUsedMs: 0 });
       path.relayed += 1;
       path.lastUsedMs = nowMs();
       return path;

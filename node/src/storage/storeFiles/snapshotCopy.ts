@@ -163,8 +163,7 @@ function beginAttempt(
   }
 
   function open(name: string): OpenValueFile {
-    const file = opened.get(name) ?? values.openSeparately(name);
-    opened.set(name, file);
+    const file = opened.getOrInsertComputed(name, () => values.openSeparately(name));
     keep(name);
     return file;
   }
@@ -264,8 +263,7 @@ async function verifyOwnCopies(
 }
 
 function addByFile<Item extends StoredVersion>(lists: Map<ValueFile, Item[]>, item: Item): void {
-  const list = lists.get(item.file) ?? [];
-  if (list.push(item) === 1) lists.set(item.file, list);
+  lists.getOrInsert(item.file, []).push(item);
 }
 
 async function relocateManifest(manifest: Manifest, attempt: Attempt): Promise<Manifest | null> {

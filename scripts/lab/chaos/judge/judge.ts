@@ -211,10 +211,8 @@ function describeViolation({ earlier, later }: OrderViolation): string {
 function checkOneLeaderPerTerm(elections: readonly Election[]): Findings {
   const leaders = new Map<number, Election>();
   const violations = elections.flatMap((election) => {
-    const first = leaders.get(election.term);
-    leaders.set(election.term, first ?? election);
-    if (first === undefined || (first.node === election.node && first.boot === election.boot))
-      return [];
+    const first = leaders.getOrInsert(election.term, election);
+    if (first.node === election.node && first.boot === election.boot) return [];
     return [
       `term ${election.term}: ${first.node} (${first.boot}) and ${election.node} (${election.boot})`,
     ];

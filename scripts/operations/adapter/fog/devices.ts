@@ -125,7 +125,6 @@ function createDerivedMarkets({ options, jobContext }: Adapter): DeviceContext["
       contract: jobContext.market.contract,
       token: options.token,
     });
-    markets.set(id, markets.get(id) ?? market);
-    return markets.get(id) ?? market;
+    return markets.getOrInsert(id, market);
   };
 }

@@ -11,7 +11,7 @@ export function formatNotes(services: readonly ComposeService[]): readonly strin
     .flatMap(({ name, condition }) => (condition === "service_completed_successfully" ? name : []));
   for (const { name, settings, notes } of services) {
     for (const note of [...listDifferences(settings, taskNames.includes(name)), ...notes]) {
-      namesByNote.set(note, (namesByNote.get(note) ?? new Set<string>()).add(name));
+      namesByNote.getOrInsertComputed(note, () => new Set()).add(name);
     }
   }
   const passedOver = [...new Set(services.flatMap((service) => service.passedOver))].sort();

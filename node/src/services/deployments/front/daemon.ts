@@ -103,8 +103,7 @@ function createAddressCache(context: MemberContext, socket: string) {
   return {
     get(backend: Backend): Promise<Address | null> {
       const key = cacheKey(backend);
-      const address = addressCache.get(key) ?? lookUpAddress(backend);
-      addressCache.set(key, address);
+      const address = addressCache.getOrInsertComputed(key, () => lookUpAddress(backend));
       address.catch(() => addressCache.delete(key));
       return address;
     },

@@ -141,7 +141,7 @@ function serveConnection(connection: Socket, handleRequest: RequestHandler): voi
       if (method === undefined || url === null) return 400;
       return method === "GET" ? handleRequest(url) : 405;
     };
-    new Promise<object | number>((resolve) => resolve(dispatch())).then(
+    Promise.try(dispatch).then(
       (result) => writeResponse(connection, result),
       () => writeResponse(connection, 503),
     );
