@@ -65,7 +65,7 @@ export async function connectToGuestAgent({
     ...enclave,
     quote,
     quoteInTurn(address, reportData) {
-      const name = Buffer.from(reportData).toString("hex");
+      const name = reportData.toHex();
       return queue({ address, name, signal: AbortSignal.timeout(queuedMsMax) }, () =>
         quote(reportData),
       );

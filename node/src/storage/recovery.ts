@@ -281,7 +281,7 @@ function chainEntries<ParsedEntry extends Chainable>(
         badFrame: { frame, reason: `entry ${index} is not at its expected position` },
       };
     }
-    const expected = Buffer.from(stored.hash).toString("hex");
+    const expected = stored.hash.toHex();
     if (entry.hash !== expected) {
       const reason = `entry ${index} does not chain: hash ${entry.hash}, expected ${expected}`;
       return { entries, badFrame: { frame, reason } };

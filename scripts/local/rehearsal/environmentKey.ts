@@ -40,7 +40,7 @@ export function decryptEnvironment(
   appId: string,
   encrypted: string,
 ): Readonly<Record<string, string>> {
-  const bytes = Buffer.from(encrypted, "hex");
+  const bytes = Uint8Array.fromHex(encrypted);
   const secret = x25519.getSharedSecret(derivePrivateKey(appId), bytes.subarray(0, 32));
   const cipher = createDecipheriv("aes-256-gcm", secret, bytes.subarray(32, 44)).setAuthTag(
     bytes.subarray(-16),

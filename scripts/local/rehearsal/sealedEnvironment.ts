@@ -22,7 +22,7 @@ const envelopeSchema = z.object({
 
 /** @param appId 40 hex digits */
 export function signSealingKey(appId: string, rootEpoch: number) {
-  const key = Buffer.from(x25519.getPublicKey(derivePrivateKey(appId, rootEpoch))).toString("hex");
+  const key = x25519.getPublicKey(derivePrivateKey(appId, rootEpoch)).toHex();
   const timestamp = Math.floor(Date.now() / 1_000);
   const toHex = (value: number, bytes: number) => value.toString(16).padStart(2 * bytes, "0");
   const fields = [appId, toHex(rootEpoch, 4), toHex(0, 4), key, toHex(timestamp, 8)];
@@ -36,7 +36,7 @@ export function signSealingKey(appId: string, rootEpoch: number) {
     root_epoch: rootEpoch,
     app_epoch: 0,
     timestamp,
-    signature: Buffer.from(signature).toString("hex"),
+    signature: signature.toHex(),
   };
 }
 
@@ -46,7 +46,7 @@ export async function openEnvironment(
   sealed: string,
 ): Promise<Readonly<Record<string, string>>> {
   const { root_epoch, enc, ciphertext } = envelopeSchema.parse(
-    JSON.parse(Buffer.from(sealed, "hex").toString()),
+    JSON.parse(new TextDecoder().decode(Uint8Array.fromHex(sealed))),
   );
   const suite = new CipherSuite(KEM_DHKEM_X25519_HKDF_SHA256, KDF_HKDF_SHA256, AEAD_AES_256_GCM);
   const key = derivePrivateKey(appId, root_epoch);
@@ -55,8 +55,8 @@ export async function openEnvironment(
       privateKey: await suite.DeserializePrivateKey(key),
       publicKey: await suite.DeserializePublicKey(x25519.getPublicKey(key)),
     },
-    Buffer.from(enc, "base64"),
-    Buffer.from(ciphertext, "base64"),
+    Uint8Array.fromBase64(enc),
+    Uint8Array.fromBase64(ciphertext),
     { info: Buffer.from(`dstack-sealed-env-v1:${root_epoch}:0`) },
   );
   const { env } = environmentSchema.parse(JSON.parse(Buffer.from(plaintext).toString()));

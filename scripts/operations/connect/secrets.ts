@@ -22,7 +22,7 @@ export async function writeSecrets(
 ): Promise<void> {
   for (const name of secrets) {
     const { key } = await createGuestAgent(agent).key(ticketPath, "secret");
-    const body = { name, ticket: Buffer.from(key).toString("hex") };
+    const body = { name, ticket: key.toHex() };
     const url = new URL("/@cluster/admission/secret", node);
     const { secret } = await postPinned(url, body, { pin: anyKey }, responseSchema);
     await makeFolder(secretsDir);

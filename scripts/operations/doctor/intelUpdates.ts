@@ -56,7 +56,7 @@ async function judge(
   { pccsUrl: url, pccsCertificate: certificate }: UpdateSettings,
   timeoutMs: number,
 ): Promise<Judgement> {
-  const pck = readPck(parseQuote(Buffer.from(quote, "hex")));
+  const pck = readPck(parseQuote(Uint8Array.fromHex(quote)));
   const pem = toPem(pck.chain.slice(-1));
   const root = readRoot(Buffer.from(pem));
   // Any other root is the member's own word, so no URL in it is fetched.

@@ -62,5 +62,5 @@ export async function fetchViewStatements(
 
 function describePurpose({ cluster }: StatementOptions, nonce: Uint8Array): string {
   const { chainId, contract } = cluster;
-  return `dstack-cluster/view/v1 ${chainId} ${contract} ${Buffer.from(nonce).toString("hex")}`;
+  return `dstack-cluster/view/v1 ${chainId} ${contract} ${nonce.toHex()}`;
 }

@@ -57,7 +57,7 @@ export function createReceipts(replica: () => Replica, certificates: Certificate
         format: 1,
         index,
         term: entry.term,
-        entry: toPrefixedHex(Buffer.from(redactEntry(entry, mayRead)).toString("hex")),
+        entry: toPrefixedHex(redactEntry(entry, mayRead).toHex()),
         prevHash: toPrefixedHex(hashBefore(log, index)),
         path: path.map(toPrefixedHex),
         ...certificates.format(certificate),

@@ -111,6 +111,6 @@ export async function readEnclave(
     agentKmsRoot,
     exportWallet: () => savedWallet,
     quote: (reportData) => agent.quote(reportData),
-    secret: async (path) => Buffer.from((await agent.key(path, "service")).key).toString("hex"),
+    secret: async (path) => (await agent.key(path, "service")).key.toHex(),
   };
 }
