@@ -1,12 +1,11 @@
 /** A certificate authority like those of operators, and certificates that it issues. */
-import "reflect-metadata";
 import { webcrypto } from "node:crypto";
 import {
   BasicConstraintsExtension,
   ExtendedKeyUsage,
   ExtendedKeyUsageExtension,
   X509CertificateGenerator,
-} from "@peculiar/x509";
+} from "../../simulator/src/x509.ts";
 
 const algorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
 const dayMs = 86_400_000;

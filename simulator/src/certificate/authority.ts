@@ -1,5 +1,7 @@
 /** The two CA certificates above every leaf certificate: the key management service's root CA and the app's CA. */
-import "reflect-metadata";
+
+import type { AppKeys, Kms } from "../keys/kms.ts";
+import { type P256KeyPair, p256KeyPair } from "../keys/p256.ts";
 import {
   AuthorityKeyIdentifierExtension,
   BasicConstraintsExtension,
@@ -8,9 +10,7 @@ import {
   KeyUsagesExtension,
   SubjectKeyIdentifierExtension,
   X509CertificateGenerator,
-} from "@peculiar/x509";
-import type { AppKeys, Kms } from "../keys/kms.ts";
-import { type P256KeyPair, p256KeyPair } from "../keys/p256.ts";
+} from "../x509.ts";
 import { appIdExtension, usageExtension } from "./extensions.ts";
 
 export type AppAuthority = {
