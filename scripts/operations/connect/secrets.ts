@@ -3,10 +3,11 @@
  * keeps them through a rotation of the KMS root. The programs read the passwords from files, and need no access to the
  * guest agent.
  */
+
+import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
 import { writeDurably } from "../../../node/src/lib/durableFile.ts";
-import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { ticketPath } from "../../../node/src/runtime/secrets/appSecretPaths.ts";
 import { createGuestAgent } from "../../../node/src/tee/own/agent.ts";
 import { postPinned } from "../../clusterAccess/request.ts";
@@ -25,7 +26,7 @@ export async function writeSecrets(
     const body = { name, ticket: key.toHex() };
     const url = new URL("/@cluster/admission/secret", node);
     const { secret } = await postPinned(url, body, { pin: anyKey }, responseSchema);
-    await makeFolder(secretsDir);
+    await mkdir(secretsDir, { recursive: true });
     // Write atomically: programs of any user wait for the file, and must not read a partly written one.
     const file = join(secretsDir, name);
     await writeDurably(file, secret, { mode: 0o644 });

@@ -3,10 +3,9 @@
  * for each member.
  */
 
-import { writeFile } from "node:fs/promises";
+import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
-import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { readEnvironmentText } from "../../../node/src/lib/textFile.ts";
 import { computeComposeHash, parseAppCompose } from "../release/composeHash.ts";
 import { renderReleaseAppCompose } from "../release/machine.ts";
@@ -61,7 +60,7 @@ export async function writeFiles(
   { text }: AppCompose,
   before: Pick<Deployment, "gateway"> | null,
 ): Promise<void> {
-  await makeFolder(folder);
+  await mkdir(folder, { recursive: true });
   await ignoreSecrets(folder, deployment.hosting !== undefined);
   await writeFile(join(folder, fileNames.appCompose), text);
   for (const [name, content] of hostFiles(deployment, text)) {

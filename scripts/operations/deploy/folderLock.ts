@@ -1,8 +1,7 @@
 /** Two concurrent runs in one folder would send everything twice, and overwrite each other's records. */
 import { existsSync } from "node:fs";
-import { rm } from "node:fs/promises";
-import { join } from "node:path";
-import { makeFolder } from "../../../node/src/lib/folder.ts";
+import { mkdir, rm } from "node:fs/promises";
+import { join, resolve } from "node:path";
 import { lockDirectory } from "../../../node/src/storage/lock.ts";
 import { fileNames } from "./deployment.ts";
 import type { DeployOptions } from "./options.ts";
@@ -14,7 +13,7 @@ export async function withFolderLock<Value>(
   recordName: string = fileNames.deployment,
 ): Promise<Value> {
   if (dryRun) return await work();
-  const [createdFolder] = await makeFolder(dir);
+  const createdFolder = await mkdir(resolve(dir), { recursive: true });
   const lock = lockDirectory(dir);
   try {
     return await work();

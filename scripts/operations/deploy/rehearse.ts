@@ -4,11 +4,10 @@
  */
 import { spawn } from "node:child_process";
 import { existsSync } from "node:fs";
-import { readFile, rm, writeFile } from "node:fs/promises";
+import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { deployDevelopmentKms } from "../../contracts/kms.ts";
 import type { Result } from "../../lib/command.ts";
 import { findOrFetchFoundryProgram } from "../../lib/foundry.ts";
@@ -206,7 +205,7 @@ export async function recordPlaceholderRelease(folder: string, version: string):
     templateHash: computeComposeHash(template),
     reproduce: "nothing: it was made up",
   };
-  await makeFolder(dirname(join(folder, release.template)));
+  await mkdir(dirname(join(folder, release.template)), { recursive: true });
   await writeFile(join(folder, release.template), template);
   const record = join(folder, placeholderRecord);
   const others = (await readReleases(record)).filter((other) => other.version !== version);
