@@ -13,7 +13,7 @@ import { DamageError } from "./frames.ts";
 export async function decryptInput(input: Input, identityFile: string): Promise<Input> {
   const decrypter = await loadIdentities(identityFile);
   return {
-    close: input.close,
+    [Symbol.asyncDispose]: input[Symbol.asyncDispose],
     async *read() {
       try {
         yield* decryptAge(input.read(), decrypter);

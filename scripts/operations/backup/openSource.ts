@@ -38,7 +38,7 @@ export async function withSource<Result>(
       `${file} is a folder: expected a backup; \`dstack-cluster store restore ${file}\` reads the keys from a member's data directory`,
     );
   }
-  const input = await openInput(file).catch((cause: unknown) => {
+  await using input = await openInput(file).catch((cause: unknown) => {
     throw new UsageError(describeError(cause), { cause });
   });
   try {
@@ -48,8 +48,6 @@ export async function withSource<Result>(
     throw new Error(`${nameFile(file)} is damaged: ${cause.message}; use another backup`, {
       cause,
     });
-  } finally {
-    await input.close();
   }
 }
 

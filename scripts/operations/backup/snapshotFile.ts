@@ -33,12 +33,8 @@ export async function withSnapshotFile<Result>(
 ): Promise<Result> {
   const { readAt } = input;
   if (readAt !== undefined) return await use(await checkFile({ ...input, readAt }));
-  const copy = await copyStream(input.read());
-  try {
-    return await use(await checkFile(copy));
-  } finally {
-    await copy.close();
-  }
+  await using copy = await copyStream(input.read());
+  return await use(await checkFile(copy));
 }
 
 async function checkFile(input: SeekableInput): Promise<SnapshotFile> {

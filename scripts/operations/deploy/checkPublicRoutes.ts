@@ -1,6 +1,6 @@
 /** Compares `PUBLIC_ROUTES` with the routes of a release. A member only warns of a wrong one, and responds with 404. */
 import { execFile } from "node:child_process";
-import { mkdtemp, realpath, rm, symlink } from "node:fs/promises";
+import { mkdtempDisposable, realpath, symlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -32,10 +32,10 @@ export async function checkPublicRoutes(
 ): Promise<Findings> {
   const { publicRoutes: routes, servicesOn, servicesOff } = config;
   if (routes.length === 0) return { refusals: [], warnings: [] };
-  const scratch = await mkdtemp(join(tmpdir(), "routes-"));
+  await using scratch = await mkdtempDisposable(join(tmpdir(), "routes-"));
   try {
     const files =
-      config.services.length === 0 ? [] : [await exportService(release, record, scratch)];
+      config.services.length === 0 ? [] : [await exportService(release, record, scratch.path)];
     const question: RoutesQuestion = { files, selection: { servicesOn, servicesOff }, routes };
     // The service gets none of this process's secrets.
     const options = { env: {}, timeout: loadMsMax, killSignal: "SIGKILL" } as const;
@@ -54,8 +54,6 @@ export async function checkPublicRoutes(
     const reason = String(Object(error).stderr ?? "").trim() || describeError(error);
     const warning = `PUBLIC_ROUTES is not checked, because the services of release ${release.version} cannot be loaded here: ${reason}`;
     return { refusals: [], warnings: [warning] };
-  } finally {
-    await rm(scratch, { recursive: true, force: true });
   }
 }
 

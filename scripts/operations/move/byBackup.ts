@@ -71,9 +71,10 @@ async function withBackup(
   use: (backup: BackupSource) => Promise<CopyResult>,
 ): Promise<CopyResult> {
   setProgress("Taking a backup of the old cluster");
-  const { stored } = await receiveBackup(etcd, copyStream, (bytes) =>
+  const received = await receiveBackup(etcd, copyStream, (bytes) =>
     setProgress(`${formatSize(bytes)} received`),
   );
+  await using stored = received.stored;
   try {
     const input = identity === undefined ? stored : await decryptInput(stored, identity);
     return await use(await checkBackupFile(input));
@@ -81,8 +82,6 @@ async function withBackup(
     if (!(cause instanceof DamageError)) throw cause;
     const remedy = "run this again, with another member in --from";
     throw new Error(`the backup is damaged: ${cause.message}; ${remedy}`, { cause });
-  } finally {
-    await stored.close();
   }
 }
 

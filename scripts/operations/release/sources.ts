@@ -1,7 +1,7 @@
 /** Reads the sources of a release: the files of one commit, of this project or of a user's service. */
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtempDisposable } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
@@ -41,24 +41,20 @@ export async function withSources<Result>(
   work: (sources: Sources) => Promise<Result>,
 ): Promise<Result> {
   const commit = await readCommit(repository, revision);
-  const scratch = await mkdtemp(join(tmpdir(), "release-"));
-  const folder = join(scratch, "sources");
-  try {
-    await exportCommit(repository, commit, folder);
-    const manifest = readText(locate({ commit, folder }, "package.json"));
-    const parsed = readJson(manifest, z.object({ version: z.string().regex(/^\w[\w.+-]*$/) }));
-    if (!parsed.ok) {
-      const remedy = "run `npm version 0.1.0 --no-git-tag-version`, and commit the change";
-      throw new Error(`package.json of commit ${commit.id} has no valid version: ${remedy}`);
-    }
-    const exported = { commit, folder, version: parsed.value.version };
-    const isService = findServiceProject(repository)?.folder === repository;
-    if (isService) locate(exported, serviceFile);
-    const project = findServiceProject(folder);
-    return await work(project ? await readService(exported, project) : readClone(exported));
-  } finally {
-    await rm(scratch, { recursive: true, force: true });
+  await using scratch = await mkdtempDisposable(join(tmpdir(), "release-"));
+  const folder = join(scratch.path, "sources");
+  await exportCommit(repository, commit, folder);
+  const manifest = readText(locate({ commit, folder }, "package.json"));
+  const parsed = readJson(manifest, z.object({ version: z.string().regex(/^\w[\w.+-]*$/) }));
+  if (!parsed.ok) {
+    const remedy = "run `npm version 0.1.0 --no-git-tag-version`, and commit the change";
+    throw new Error(`package.json of commit ${commit.id} has no valid version: ${remedy}`);
   }
+  const exported = { commit, folder, version: parsed.value.version };
+  const isService = findServiceProject(repository)?.folder === repository;
+  if (isService) locate(exported, serviceFile);
+  const project = findServiceProject(folder);
+  return await work(project ? await readService(exported, project) : readClone(exported));
 }
 
 type Exported = Pick<Sources, "commit" | "folder" | "version">;

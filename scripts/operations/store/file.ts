@@ -87,7 +87,7 @@ export async function readSaved(
       visit(saved);
     }
   } catch (error) {
-    await input.close();
+    await input[Symbol.asyncDispose]();
     throw error;
   }
   lineOfKey.clear();
@@ -96,7 +96,7 @@ export async function readSaved(
       for await (const { saved } of readEntries(file, input)) yield saved;
     },
   };
-  return { keys, close: input.close };
+  return { keys, close: async () => await input[Symbol.asyncDispose]() };
 }
 
 type Line = {

@@ -14,7 +14,7 @@ import type { Readable } from "node:stream";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 
-export type Input = {
+export type Input = AsyncDisposable & {
   /** Reads from the start. */
   read(): AsyncIterable<Uint8Array>;
   /**
@@ -22,7 +22,6 @@ export type Input = {
    * of small reads.
    */
   readonly readAt?: ((position: number, length: number) => Buffer) | undefined;
-  close(): Promise<void>;
 };
 export type SeekableInput = Input & { readonly readAt: NonNullable<Input["readAt"]> };
 
@@ -41,7 +40,7 @@ export async function openInput(file: string): Promise<SeekableInput> {
   return {
     read: () => readChunks(handle),
     readAt: (position, length) => readRange(handle, position, length),
-    close: () => handle.close(),
+    [Symbol.asyncDispose]: () => handle.close(),
   };
 }
 
@@ -77,7 +76,7 @@ export function copyOnDemand(stream: Readable, memoryBytesMax?: number): Seekabl
       filling = filling.then(() => fill(bytes));
       return filling;
     }),
-    async close() {
+    async [Symbol.asyncDispose]() {
       stream.destroy();
       await filling.catch(() => undefined);
       await copy.close();
@@ -92,7 +91,7 @@ function toInput(
 ): SeekableInput {
   return {
     readAt,
-    close,
+    [Symbol.asyncDispose]: close,
     async *read() {
       for (let position = 0; ; position += chunkBytes) {
         await fill(position + chunkBytes);

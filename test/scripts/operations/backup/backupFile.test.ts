@@ -329,7 +329,7 @@ test.each([
     yield await Promise.reject(error);
   }
   const input = await decryptInput(
-    { read, close: async () => undefined },
+    { read, [Symbol.asyncDispose]: async () => undefined },
     join(released, "identity.txt"),
   );
   await expect(buffer(input.read())).rejects.toBe(error);

@@ -35,7 +35,7 @@ test.each(
       expect(input.readAt(position, 100)).toEqual(expected);
     }
     expect(readdirSync(folder)).toEqual([]);
-    await input.close();
+    await input[Symbol.asyncDispose]();
   },
 );
 
@@ -53,7 +53,7 @@ test("only the start of an endless pipe is copied, if only its start is read", a
   });
   const input = copyOnDemand(pipe);
   expect(await readStart(input)).toMatch(/^a+$/);
-  await input.close();
+  await input[Symbol.asyncDispose]();
   expect(pipe.destroyed).toBe(true);
 });
 
