@@ -4,8 +4,7 @@ import { chmod, mkdir, stat } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 
 /**
- * Creates the missing folders of a path, one by one. `mkdir` with `recursive` loops forever if the system reports
- * ENOENT inside a folder that exists, as Linux does below /proc.
+ * For callers that sync each new folder, or set its mode: `mkdir` with `recursive` names only the outermost one.
  *
  * @returns the created folders, outermost first
  * @throws the system's error for the folder that could not be created
