@@ -57,6 +57,10 @@ export async function createMember({ setup, rows }: Recording) {
     privateSeal,
     listCertificates: () => [],
     backups: { canRecover: async () => true, open: unused, record: unused, checkSeal: unused },
-    memberLog: { prove: async () => proof, findRootHash: unused, read: unused },
+    memberLog: {
+      prove: async () => ({ ...proof, vmConfig: "{}" }),
+      findRootHash: unused,
+      read: unused,
+    },
   });
 }

@@ -161,6 +161,7 @@ export const nodeSamples: Partial<NodeApi> = {
   ],
   attestation: async () => ({
     ...proof,
+    vmConfig: "{}",
     collateral,
     checkpoints: [
       {
