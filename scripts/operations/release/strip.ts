@@ -22,7 +22,7 @@ const relativeImport =
   /(?<keyword>\b(?:from |import |import\(\s*|new URL\(\s*))"(?<path>\.{1,2}\/[^"\n]+)\.ts"/g;
 
 /** Files that the module reads or runs, and never imports. */
-const namedFile = /\bnew URL\(\s*"(\.{1,2}\/[^"\n]+\.(?:html|css|js|jsonl|wasm|yaml))"/g;
+const namedFile = /\bnew URL\(\s*"(\.{1,2}\/[^"\n]+\.(?:html|css|js|wasm|yaml))"/g;
 
 /** For `--core`: modules, and the files whose code they get. */
 const coreReplacements: ReadonlyMap<string, string> = new Map([
