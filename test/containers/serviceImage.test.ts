@@ -62,6 +62,10 @@ beforeAll(async () => {
   appendFileSync(join(project, "service.ts"), routes);
   const manifest = join(project, "package.json");
   writeFileSync(manifest, `\uFEFF${readFileSync(manifest, "utf8")}`);
+  for (const path of ["web", ".tools"]) {
+    mkdirSync(join(project, path));
+    writeFileSync(join(project, path, ".npmrc"), "//registry.example/:_authToken=secret\n");
+  }
   commitAll(project);
   writeFileSync(join(project, ".env"), "KEY=secret");
   writeFileSync(join(project, "untracked.ts"), "");
@@ -84,7 +88,7 @@ describe.skipIf(!hasPrograms)("a service's image", { timeout: buildMs }, () => {
     expect(files).toMatch(/^\/app\/node_modules\/ms\/index\.js$/m);
     expect(files).toMatch(/^\/app\/node_modules\/scripted\/index\.js$/m);
     expect(files).not.toMatch(
-      /\.env|untracked|scripted\/built|services\/jobs\/index|node_modules\/(pg|viem|typescript)$/m,
+      /\.env|\.npmrc|untracked|scripted\/built|services\/jobs\/index|node_modules\/(pg|viem|typescript)$/m,
     );
     const bundle = "dstack-cluster/dist/node/src/runNode.js";
     const inImage = await docker([

@@ -77,13 +77,11 @@ function canLoadService(): boolean {
 const isCore = process.argv[2] === "core";
 if (isCore) keepOnlyCore();
 removeUnusedPackages(isCore);
-// An .npmrc may have a token, and npm's hidden lock file names the builder's registry.
-const leftovers = [
-  "*.tgz",
-  ".npmrc",
-  "node_modules/{.bin,.package-lock.json,dstack-cluster/dist/core}",
-];
+// npm's hidden lock file names the builder's registry.
+const leftovers = ["*.tgz", "node_modules/{.bin,.package-lock.json,dstack-cluster/dist/core}"];
 for (const path of globSync(leftovers)) rmSync(path, { recursive: true });
+// An .npmrc may have a token. A glob would skip hidden folders.
+execFileSync("find", [".", "-name", ".npmrc", "-delete"]);
 execFileSync("chmod", ["-R", "u=rwX,go=rX", "."]);
 if (!canLoadService()) {
   process.stderr.write(
