@@ -19,6 +19,7 @@ import type { HttpResponse } from "./message/response.ts";
 import { callCommand, type DeclaredCall } from "./routes/calls.ts";
 import type { AppOptions } from "./routes/endpoint.ts";
 import { statusResponse } from "./routes/statusHandlers.ts";
+import { withholdFailure } from "./routes/withholdFailure.ts";
 
 export type HotCalls = ReadonlyMap<string, DeclaredCall>;
 
@@ -119,7 +120,9 @@ function respond(
     writeResponse(response, result);
   };
   execute(options, declared, request, response, bytes).then(send, (error: unknown) =>
-    send(handleError(log, path, error, response)),
+    withholdFailure(options, error, response).catch((shown: unknown) =>
+      send(handleError(log, path, shown, response)),
+    ),
   );
 }
 

@@ -18,9 +18,11 @@ import {
   type Endpoint,
   getCredentials,
   getQueryString,
+  getServerResponse,
   type RouteDependencies,
 } from "./endpoint.ts";
 import { getPathParams } from "./serviceRoutes.ts";
+import { withholdFailure } from "./withholdFailure.ts";
 
 /** The app's own handler for requests. */
 export type FetchHandler = (
@@ -92,7 +94,9 @@ async function handleAlias(
     credentials: getCredentials(context),
   };
   const idempotencyKey = req.header("idempotency-key") ?? null;
-  return callCommand(dependencies, declared, { ...input, idempotencyKey, body, alias });
+  return callCommand(dependencies, declared, { ...input, idempotencyKey, body, alias }).catch(
+    (error: unknown) => withholdFailure(dependencies, error, getServerResponse(context)),
+  );
 }
 
 function refusalResponse(error: unknown): HttpResponse {
