@@ -8,14 +8,9 @@ import { findErasure } from "../store/erasures.ts";
 import type { Version } from "../store/version.ts";
 import type { AnyService, Call } from "./anyService.ts";
 import { versionsAfter } from "./changes.ts";
-import {
-  executeQuery,
-  type LocalStore,
-  notATableError,
-  type QueryRequest,
-  type QueryResponse,
-} from "./query.ts";
-import { parseRowId, type Rows, readRow, type Source, source } from "./tables.ts";
+import { executeQuery, type LocalStore, type QueryRequest, type QueryResponse } from "./query.ts";
+import { parseRowId, readRow } from "./tables.ts";
+import type { WatchedTable } from "./watchedTable.ts";
 
 export type TableEvent =
   | { readonly kind: "state"; readonly revision: number; readonly rows: object }
@@ -34,7 +29,7 @@ const changesPerBatch = 5_000;
 
 /**
  * @param since the last revision that the client saw; if it is null or compacted here, the whole table comes first
- * @returns a refusal's problem document if the call refuses, or names no table
+ * @returns a refusal's problem document if the call refuses
  * @throws EtcdError permissionDenied, userEmpty
  */
 export function watchTable(
@@ -46,13 +41,11 @@ export function watchTable(
 ): WatchBatch | QueryResponse {
   const response = executeQuery(definition, call, request, local);
   if (response.status !== 200) return response;
-  const rows = response.value as (Rows<unknown> & { readonly [source]?: Source }) | null;
-  if (rows?.[source] === undefined) throw notATableError(definition, call);
   const { at } = local;
-  const { keyPrefix, field } = rows[source];
+  const { keyPrefix, field, rows } = response.value as WatchedTable;
   const compacted = Math.max(at.compacted, findErasure(local.store, at, keyPrefix).watchFrom);
   if (since === null || since + 1 < compacted || since > at.data) {
-    const state = { kind: "state", revision: at.data, rows: Object.fromEntries(rows.entries()) };
+    const state = { kind: "state", revision: at.data, rows: Object.fromEntries(rows) };
     return { events: [state as TableEvent], upTo: at.data };
   }
   const events = new Map<number, { id: string; row: unknown }[]>();

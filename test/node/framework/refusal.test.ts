@@ -1,11 +1,10 @@
 import { resolve } from "node:path";
 import { expect, test } from "vitest";
 import * as own from "../../../node/src/framework/refusal.ts";
-import { source } from "../../../node/src/framework/tables.ts";
 
 const importCopy = (file: string) => import(`${resolve("node/src/framework", file)}?copy`);
 
-test("the node recognises the refusals and tables of a service that has another copy of the framework", async () => {
+test("the node recognises the refusals of a service that has another copy of the framework", async () => {
   const copy: typeof own = await importCopy("refusal.ts");
   expect(copy.Refusal).not.toBe(own.Refusal);
   const errors = [
@@ -15,5 +14,4 @@ test("the node recognises the refusals and tables of a service that has another 
   ];
   expect(errors.map(own.isRefusal)).toEqual([true, true, false]);
   expect(errors.map(own.isTemporaryRefusal)).toEqual([false, true, false]);
-  expect((await importCopy("tables.ts")).source).toBe(source);
 });

@@ -4,7 +4,9 @@
  * Safety assumes: callers of `arbitrate` are trusted with the rewards of disputed jobs. While the store's permissions
  * are disabled, anybody can call it.
  */
+
 import { service, z } from "../../framework/service.ts";
+import { changesOnly } from "../../framework/watchedTable.ts";
 import { onEvents } from "../events/handlers.ts";
 import { choices, readStrategyChoices, strategy } from "../scheduler/strategy.ts";
 import { serveEnvKey } from "../sealedEnv.ts";
@@ -32,7 +34,6 @@ import { cid, order, withKindChecks } from "./schema.ts";
 import { jobTables } from "./tables.ts";
 import { noTotals, overview, toOverview } from "./totals.ts";
 import {
-  changesOnly,
   historyQuery,
   jobsQuery,
   listJobs,

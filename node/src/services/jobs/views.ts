@@ -1,7 +1,6 @@
 /** Jobs as clients see them. */
 import { alsoNamed } from "../../framework/alias.ts";
 import { type QueryContext, z } from "../../framework/service.ts";
-import type { Rows } from "../../framework/tables.ts";
 import type { Steps } from "../../store/steps.ts";
 import { address } from "../signed.ts";
 import { requireJob } from "./findJob.ts";
@@ -105,12 +104,6 @@ export const jobsQuery = z.object({
   ),
   ...page,
 });
-
-/** Wraps a table for watches that need only future changes, so that the existing rows are not sent first. */
-export function changesOnly<Row>(table: Rows<Row>): Rows<Row> {
-  // Inherit from the table, because the watch uses the table's other properties.
-  return Object.setPrototypeOf({ entries: () => [].values() }, table);
-}
 
 /**
  * Summarizes the queue of open jobs, excluding postponed jobs. `oldestMs` is how long the first unpaused job has

@@ -4,11 +4,12 @@
  */
 
 import { service, z } from "../../framework/service.ts";
+import { changesOnly } from "../../framework/watchedTable.ts";
 import { isWorkload } from "../../stateMachine/etcd/rights.ts";
 import { type ChainEvent, onEvents } from "../events/handlers.ts";
 import { recordCapacityUsage } from "../jobs/capacity.ts";
 import { schedulePlanning } from "../jobs/planning.ts";
-import { changesOnly, historyQuery, paginate } from "../jobs/views.ts";
+import { historyQuery, paginate } from "../jobs/views.ts";
 import { updateReputation } from "../market/reputation.ts";
 import {
   amount,
