@@ -7,23 +7,25 @@ import { blockDelayMs, describeStarting, waitUntilServing } from "../../../scrip
 import { temporaryFolder } from "../../support/folders.ts";
 
 const waitMs = 1;
-const leaderless = "no active leader is known; it waits for members in slot 1";
+const leaderless = { detail: "no leader", condition: "noLeader", waitingFor: "members in slot 1" };
+
+function readingSnapshot(percent: number): object {
+  const waitingFor = `its snapshot, of which ${percent} % is read`;
+  return { detail: `it waits for ${waitingFor}`, condition: "snapshot", waitingFor };
+}
 
 test("the start keeps waiting while any node is reading its snapshot", async () => {
   let read = 0;
   const cluster = await startFakeCluster([
     () => (read < 100 ? leaderless : null),
-    () => (read < 100 ? `it waits for its snapshot, of which ${read++} % is read` : null),
+    () => (read < 100 ? readingSnapshot(read++) : null),
   ]);
 
   await waitUntilServing(cluster, [1, 2], waitMs);
 });
 
 test("the start times out once no node makes progress with its snapshot", async () => {
-  const cluster = await startFakeCluster([
-    () => leaderless,
-    () => "it waits for its snapshot, of which 5 % is read",
-  ]);
+  const cluster = await startFakeCluster([() => leaderless, () => readingSnapshot(5)]);
 
   await expect(waitUntilServing(cluster, [1, 2], waitMs)).rejects.toThrow(
     /^node[12] is not ready after 0\.001 s: /,
@@ -31,11 +33,14 @@ test("the start times out once no node makes progress with its snapshot", async 
 });
 
 test.each([
-  ["no active leader is known", "is starting"],
+  [{ detail: "no leader", condition: "noLeader" }, "is starting"],
   [leaderless, "is starting, and is waiting for members in slot 1"],
-  ["the node is starting: it waits for its chain", "is starting, and is waiting for its chain"],
-  ["the disk is full", "the disk is full"],
-])("a slow start reports the reason %j of 0.4.0 as %j", async (reason, expected) => {
+  [
+    { detail: "starting", condition: "starting", waitingFor: "its chain" },
+    "is starting, and is waiting for its chain",
+  ],
+  [{ detail: "the disk is full" }, "the disk is full"],
+])("a slow start reports the response %j as %j", async (reason, expected) => {
   const { basePort } = (await startFakeCluster([() => reason])).record();
   const health = await checkHealth(`http://${host}:${getNodePorts(basePort, 1).http}`);
   expect(describeStarting(health)).toBe(expected);
@@ -58,8 +63,8 @@ test("the start's timeout grows with the number of confirmations", async () => {
   expect(slow("many")).toBe(slow("1"));
 });
 
-/** Starts nodes that only report their health: the reason why each does not serve, or null. */
-async function startFakeCluster(reasons: readonly (() => string | null)[]) {
+/** Starts nodes that only report their health: the problem document of each that does not serve, or null. */
+async function startFakeCluster(reasons: readonly (() => object | null)[]) {
   const basePort = await findBasePort(reasons.length);
   const context = await prepare({
     dataDir: temporaryFolder(),
@@ -72,9 +77,9 @@ async function startFakeCluster(reasons: readonly (() => string | null)[]) {
   });
   for (const [position, getReason] of reasons.entries()) {
     const server = createServer((_, response) => {
-      const detail = getReason();
-      response.statusCode = detail === null ? 200 : 503;
-      response.end(JSON.stringify({ detail }));
+      const problem = getReason();
+      response.statusCode = problem === null ? 200 : 503;
+      response.end(JSON.stringify(problem ?? {}));
     });
     await new Promise<void>((resolve) => {
       server.listen(getNodePorts(basePort, position + 1).http, host, resolve);
