@@ -15,10 +15,9 @@ import {
 } from "../../node/src/stateMachine/etcd/rights.ts";
 import type { Handlers } from "../../node/src/stateMachine/handlerTypes.ts";
 import { encodeRequest } from "../../node/src/stateMachine/request.ts";
-import { createStateMachine } from "../../node/src/stateMachine/stateMachine.ts";
 import { finish } from "../../node/src/store/steps.ts";
 import type { ValueWriter } from "../../node/src/store/storedValues.ts";
-import { storeOptions } from "./storeCommands.ts";
+import { createCurrentMachine, storeOptions } from "./storeCommands.ts";
 
 /** The member's URL. */
 export const loneUrl = "http://127.0.0.1:8081";
@@ -54,7 +53,7 @@ export function loneStore(
 ): StoreAccess {
   const { quotaBytes = Number.POSITIVE_INFINITY, nowMs = () => 1_000 } = options;
   const handlers = others === null ? ownHandlers : createHandlers(others, loneHost);
-  const machine = createStateMachine({ ...storeOptions, handlers, ...options });
+  const machine = createCurrentMachine({ ...storeOptions, handlers, ...options });
   const listeners = new Set<() => void>();
   let index = 0;
   return {

@@ -16,7 +16,6 @@ import {
   reclaimAnonymousShare,
 } from "../../node/src/runtime/hosting/reclaimer.ts";
 import { signCall } from "../../node/src/services/signed.ts";
-import { newestVersion } from "../../node/src/stateMachine/clusterVersion.ts";
 import type { Request } from "../../node/src/stateMachine/request.ts";
 import { client } from "../node/http/etcd/client.ts";
 import { fixture } from "../node/http/fixture.ts";
@@ -26,7 +25,6 @@ export type QuotaNode = Awaited<ReturnType<typeof createQuotaNode>>;
 
 type Options = {
   readonly quotaBytes: number;
-  readonly version?: number;
   /** null leaves permissions off. */
   readonly rootPassword?: string | null;
 };
@@ -37,7 +35,7 @@ const ownOrigin = { caller: null, idempotencyKey: null };
 
 export async function createQuotaNode(
   services: readonly AnyService[],
-  { quotaBytes, version = newestVersion, rootPassword = "" }: Options,
+  { quotaBytes, rootPassword = "" }: Options,
 ) {
   let nowMs = 1_800_000_000_000;
   const options = {
@@ -52,9 +50,6 @@ export async function createQuotaNode(
   const { ask } = client({ store }, "root");
   const asRoot = (path: string, body: object) => ask(paths[path] ?? path, body);
   const executeRequest = (request: Request) => store.executeRequest(request, { aborted: false });
-  const raiseVersion = (next: number) =>
-    executeRequest({ ...ownOrigin, service: "cluster-version", command: String(next) });
-  await raiseVersion(version);
 
   async function send(route: string, body?: object) {
     const [method = "", path = ""] = route.split(" ");
@@ -69,7 +64,6 @@ export async function createQuotaNode(
 
   return {
     asRoot,
-    raiseVersion,
     send,
     sign,
     size: store.size,

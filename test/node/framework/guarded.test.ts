@@ -17,16 +17,15 @@ import {
 } from "../../../node/src/stateMachine/etcd/schema.ts";
 import { encode } from "../../../node/src/stateMachine/etcd/wire.ts";
 import { encodeRequest } from "../../../node/src/stateMachine/request.ts";
-import { createStateMachine } from "../../../node/src/stateMachine/stateMachine.ts";
 import { toBytes } from "../../../node/src/store/bytes.ts";
-import { storeOptions } from "../../support/storeCommands.ts";
+import { createCurrentMachine, storeOptions } from "../../support/storeCommands.ts";
 
 const bank = service("bank", {
   paid: table(z.number(), { guarded: true }),
   notes: table(z.string()),
 }).command("POST /paid/:to", ({ paid, params }) => paid.set(params.to, 5));
 
-const machine = createStateMachine({
+const machine = createCurrentMachine({
   ...storeOptions,
   guarded: listKeysWithOption("guarded", [bank]),
   handlers: createHandlers([bank], {

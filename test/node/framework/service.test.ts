@@ -3,9 +3,8 @@ import { term } from "../../../node/src/consensus/state/ids.ts";
 import { createHandlers, toCallCommand, toRequest } from "../../../node/src/framework/command.ts";
 import { service, table, z } from "../../../node/src/framework/service.ts";
 import { encodeRequest } from "../../../node/src/stateMachine/request.ts";
-import { createStateMachine } from "../../../node/src/stateMachine/stateMachine.ts";
 import { inMemory } from "../../../node/src/testing/inMemory.ts";
-import { storeOptions } from "../../support/storeCommands.ts";
+import { createCurrentMachine, storeOptions } from "../../support/storeCommands.ts";
 import { createAuction } from "./auction.ts";
 
 const lot = (id: string) => ({ params: { id } });
@@ -60,7 +59,7 @@ test("a repeated command does not run again, and returns its response only if th
     return ran;
   });
   const rolesByUser = new Map([["ada", ["root"]]]);
-  const leader = createStateMachine({
+  const leader = createCurrentMachine({
     ...storeOptions,
     rootPassword: "",
     contractRoles: (name) => rolesByUser.get(name) ?? [],

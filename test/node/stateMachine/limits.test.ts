@@ -71,6 +71,7 @@ test("a full store compacts old revisions first, then accepts deletions but no p
 
 test("a store that is full of keys with empty values accepts writes again once they are deleted", async () => {
   const store = loneStore({ quotaBytes: 100_000 });
+  const emptyBytes = store.size().liveBytes;
   const { ask } = client({ store });
   const put = (key: string) => ask("etcdserverpb.KV/Put", { key: base64(key) });
   const full = (async () => {
@@ -78,7 +79,7 @@ test("a store that is full of keys with empty values accepts writes again once t
   })();
   await expect(full).rejects.toThrow("database space exceeded");
   await ask("etcdserverpb.KV/DeleteRange", { key: base64("k"), range_end: base64("l") });
-  expect(store.size().liveBytes).toBe(0);
+  expect(store.size().liveBytes).toBe(emptyBytes);
   for (let count = 0; count < 20; count += 1) await put("again");
   expect(store.size().totalBytes).toBeLessThan(100_000);
 });

@@ -20,14 +20,13 @@ const minuteMs = 60_000;
 const invalid = "invalid auth token";
 
 /** Anna signs in at the start of a period. */
-async function setUp({ version = 8, quotaBytes = Number.POSITIVE_INFINITY } = {}) {
+async function setUp({ quotaBytes = Number.POSITIVE_INFINITY } = {}) {
   const clock = { nowMs: Date.UTC(2030, 0), leaderAheadMs: 0 };
   const leader = { isReachable: true, requestCount: 0 };
   const nowMs = () => clock.nowMs + clock.leaderAheadMs;
   const lone = loneStore({ rootPassword: "", quotaBytes, nowMs });
   const execute = (service: string, command: string) =>
     lone.executeRequest({ caller: null, service, command }, signal);
-  await execute("cluster-version", `${version}`);
   const store: StoreAccess = {
     ...lone,
     executeRequest(request, signal) {
@@ -160,14 +159,6 @@ test("a token is extended in a full store", async () => {
   await put();
   await expect(put()).rejects.toThrow("database space exceeded");
   for (const minutes of [45, 25, 25]) expect(await useAfter(minutes)).toBe("anna");
-});
-
-test("no use is recorded while a member may run a release that ignores it", async () => {
-  const { useAfter, leader, record, countRecords } = await setUp({ version: 7 });
-  await useAfter(45);
-  expect(leader.requestCount).toBe(0);
-  await record("password/token");
-  expect(await countRecords()).toBe(0);
 });
 
 test("the records are limited for each password and in total, and expired ones are deleted", async () => {

@@ -4,11 +4,6 @@ import { expect, onTestFinished, test } from "vitest";
 import { paths } from "../../../../node/src/http/etcd/gatewayPaths.ts";
 import { namespaceCalls } from "../../../../node/src/http/etcd/namespace/calls.ts";
 import { namespaceStreams } from "../../../../node/src/http/etcd/namespace/streams.ts";
-import {
-  encodeRaiseVersion,
-  newestVersion,
-} from "../../../../node/src/stateMachine/clusterVersion.ts";
-import { decodeRequest } from "../../../../node/src/stateMachine/request.ts";
 import { anyCall } from "../../../cluster/etcd/calls.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { app, below, otherApp, otherCode, prefix, put } from "../../../support/privateState.ts";
@@ -21,8 +16,6 @@ const everything = { key: base64("\0"), range_end: base64("\0") };
 async function createStore() {
   const contractRoles = (name: string) => ([app, otherApp].includes(name) ? ["private"] : []);
   const store = loneStore({ contractRoles });
-  const raiseVersion = decodeRequest(encodeRaiseVersion(newestVersion)) ?? expect.unreachable();
-  await store.executeRequest(raiseVersion, { aborted: false });
   function connect(caller: string | null, api?: typeof namespaceApi) {
     const { ask, listen } = client({ store }, caller, "", api);
     return {

@@ -8,11 +8,6 @@ import { expect, onTestFinished, test } from "vitest";
 import { paths } from "../../../../node/src/http/etcd/gatewayPaths.ts";
 import { namespaceCalls } from "../../../../node/src/http/etcd/namespace/calls.ts";
 import { namespaceStreams } from "../../../../node/src/http/etcd/namespace/streams.ts";
-import {
-  encodeRaiseVersion,
-  newestVersion,
-} from "../../../../node/src/stateMachine/clusterVersion.ts";
-import { decodeRequest } from "../../../../node/src/stateMachine/request.ts";
 import { findEtcdOnPath, startEtcd } from "../../../../scripts/lab/bench/etcd.ts";
 import { createRandom, type Random } from "../../../../scripts/lib/random.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
@@ -60,8 +55,6 @@ test.skipIf(program === null)(
     const store = loneStore({
       contractRoles: (name) => ([app, otherApp].includes(name) ? ["private"] : []),
     });
-    const raiseVersion = decodeRequest(encodeRaiseVersion(newestVersion)) ?? expect.unreachable();
-    await store.executeRequest(raiseVersion, { aborted: false });
     const parties = [
       await startParty(client({ store }, app, "", namespaceApi), ["1", "2"]),
       await startParty(client({ store }, otherApp, "", namespaceApi), ["3", "4"]),

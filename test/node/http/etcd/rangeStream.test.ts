@@ -5,12 +5,7 @@ import { namespaceCalls } from "../../../../node/src/http/etcd/namespace/calls.t
 import { namespaceStreams } from "../../../../node/src/http/etcd/namespace/streams.ts";
 import { rangeStream } from "../../../../node/src/http/etcd/rangeStream.ts";
 import type { Reservation } from "../../../../node/src/http/etcd/streamTypes.ts";
-import {
-  encodeRaiseVersion,
-  newestVersion,
-} from "../../../../node/src/stateMachine/clusterVersion.ts";
 import { rangeRequest, rangeResponse } from "../../../../node/src/stateMachine/etcd/schema.ts";
-import { decodeRequest } from "../../../../node/src/stateMachine/request.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { app, below, otherApp, prefix, put } from "../../../support/privateState.ts";
 import { fixture } from "../fixture.ts";
@@ -26,8 +21,6 @@ const longValue = "v".repeat(140_000);
 async function createStore() {
   const contractRoles = (name: string) => ([app, otherApp].includes(name) ? ["private"] : []);
   const store = loneStore({ contractRoles });
-  const raiseVersion = decodeRequest(encodeRaiseVersion(newestVersion)) ?? expect.unreachable();
-  await store.executeRequest(raiseVersion, { aborted: false });
   const etcd = client({ store });
   for (const key of ["a", "b", "c", "dstack-cluster/hidden", "e", "f"])
     await etcd.ask("etcdserverpb.KV/Put", put(key, longValue));

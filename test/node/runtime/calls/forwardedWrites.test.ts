@@ -8,10 +8,13 @@ import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { encodeText } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { loggedResultBytesMax } from "../../../../node/src/stateMachine/forwardedWrites.ts";
 import { encodeRequest, type Request } from "../../../../node/src/stateMachine/request.ts";
-import { createStateMachine } from "../../../../node/src/stateMachine/stateMachine.ts";
 import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
-import { requirePayload, storeOptions } from "../../../support/storeCommands.ts";
+import {
+  createCurrentMachine,
+  requirePayload,
+  storeOptions,
+} from "../../../support/storeCommands.ts";
 
 const callMsMax = 1_000;
 const key = toBytes("key");
@@ -43,8 +46,11 @@ const grant = toRequest(
 function setUp() {
   const clock = { nowMs: 0 };
   const writes = createForwardedWrites({ ...storeOptions, callMsMax, nowMs: () => clock.nowMs });
-  const leader = createStateMachine(storeOptions);
-  const follower = createStateMachine({ ...storeOptions, onWritesApplied: writes.onWritesApplied });
+  const leader = createCurrentMachine();
+  const follower = createCurrentMachine({
+    ...storeOptions,
+    onWritesApplied: writes.onWritesApplied,
+  });
   let index = 0;
 
   /** Executes a request, and applies its entry on both members. */

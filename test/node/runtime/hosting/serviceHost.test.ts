@@ -12,9 +12,8 @@ import {
   getCurrentService,
 } from "../../../../node/src/runtime/hosting/serviceHost.ts";
 import { encodeRequest } from "../../../../node/src/stateMachine/request.ts";
-import { createStateMachine } from "../../../../node/src/stateMachine/stateMachine.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
-import { storeOptions } from "../../../support/storeCommands.ts";
+import { createCurrentMachine, storeOptions } from "../../../support/storeCommands.ts";
 
 /** The number of keys in the store itself, which a command must not change before it has ended. */
 let keysWritten = (): number => 0;
@@ -52,8 +51,8 @@ function createLeaderAndFollower(
       withDeadline(deadlineMs(), run),
     );
   const handlers = createHandlers([rows], { ...host, runInServiceScope: within });
-  const leader = createStateMachine({ ...storeOptions, handlers, quotaBytes, rootPassword });
-  const follower = createStateMachine(storeOptions);
+  const leader = createCurrentMachine({ ...storeOptions, handlers, quotaBytes, rootPassword });
+  const follower = createCurrentMachine();
   let index = 1;
   return {
     leader,

@@ -8,16 +8,16 @@ import { create, type Message } from "../../../../node/src/stateMachine/etcd/mes
 import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { decode, encodeText } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { encodeRequest } from "../../../../node/src/stateMachine/request.ts";
-import {
-  type CommandEntry,
-  createStateMachine,
-  type StateMachine,
-} from "../../../../node/src/stateMachine/stateMachine.ts";
+import type { CommandEntry, StateMachine } from "../../../../node/src/stateMachine/stateMachine.ts";
 import { prefixInterval, toBytes } from "../../../../node/src/store/bytes.ts";
 import { visitKeys } from "../../../../node/src/store/keyspace.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
 import type { Moment, Store } from "../../../../node/src/store/store.ts";
-import { requirePayload, storeOptions } from "../../../support/storeCommands.ts";
+import {
+  createCurrentMachine,
+  requirePayload,
+  storeOptions,
+} from "../../../support/storeCommands.ts";
 
 const options = { ...storeOptions, makeSalt: () => toBytes("s".repeat(16)) };
 const keyCount = 5_000;
@@ -50,7 +50,7 @@ const makeOversizedTxn = (from: number, to: number) =>
 
 /** A machine with `count` keys. Those that `isLeased` picks are on one lease. */
 function createFilledMachine(count: number, isLeased: (number: number) => boolean) {
-  const machine = createStateMachine(options);
+  const machine = createCurrentMachine(options);
   let index = 0;
   const run = (request: Uint8Array) => {
     index += 1;
@@ -73,7 +73,7 @@ const state = finish(createFilledMachine(keyCount, (number) => number % 3 === 0)
 const firstIndex = 1_000;
 
 function restored(): StateMachine {
-  const machine = createStateMachine(options);
+  const machine = createCurrentMachine(options);
   finish(machine.restore(state, firstIndex));
   return machine;
 }

@@ -11,13 +11,10 @@ import { createLookup, withExternalAuth } from "../../../../node/src/stateMachin
 import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { decode, encodeText } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { decodeRequest, type Request } from "../../../../node/src/stateMachine/request.ts";
-import {
-  type CommandEntry,
-  createStateMachine,
-} from "../../../../node/src/stateMachine/stateMachine.ts";
+import type { CommandEntry } from "../../../../node/src/stateMachine/stateMachine.ts";
 import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { encodeLatin1 } from "../../../../node/src/store/codec.ts";
-import { storeOptions } from "../../../support/storeCommands.ts";
+import { createCurrentMachine, storeOptions } from "../../../support/storeCommands.ts";
 import { a } from "../../consensus/boots.ts";
 
 type World = { readonly log: CommandEntry[]; realMs: number; term: number; rootPassword?: string };
@@ -44,7 +41,7 @@ function startLeader(world: World) {
     nowMs: () => world.realMs - startedMs,
     propose: (request) => void proposed.push(request),
   });
-  const machine = createStateMachine({ ...storeOptions, ...externalAuth, leaseTimes: clock });
+  const machine = createCurrentMachine({ ...storeOptions, ...externalAuth, leaseTimes: clock });
   for (const entry of world.log) machine.apply(entry);
 
   function read<Value>(reading: StoreReader<Value>): Value {

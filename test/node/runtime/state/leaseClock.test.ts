@@ -17,8 +17,11 @@ import {
 } from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { decode, encode } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { encodeRequest } from "../../../../node/src/stateMachine/request.ts";
-import { createStateMachine } from "../../../../node/src/stateMachine/stateMachine.ts";
-import { requirePayload, storeOptions } from "../../../support/storeCommands.ts";
+import {
+  createCurrentMachine,
+  requirePayload,
+  storeOptions,
+} from "../../../support/storeCommands.ts";
 
 const ID = 7n;
 const TTL = 10;
@@ -44,7 +47,7 @@ function leader() {
     cutoffMs: () => Math.min(seconds, cutoffSeconds) * 1_000,
     propose: (request) => void proposals.push(request),
   });
-  const machine = createStateMachine({ ...storeOptions, leaseTimes: clock });
+  const machine = createCurrentMachine({ ...storeOptions, leaseTimes: clock });
   const execute = (request: Uint8Array) => {
     index += 1;
     const position = { index, term: term(1), timeMs: 0 };

@@ -2,16 +2,13 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { type Hash, hash, term } from "../../../../node/src/consensus/state/ids.ts";
 import { createMarks } from "../../../../node/src/runtime/state/marks.ts";
-import {
-  createStateMachine,
-  type StateMachine,
-} from "../../../../node/src/stateMachine/stateMachine.ts";
+import type { StateMachine } from "../../../../node/src/stateMachine/stateMachine.ts";
 import { makeSalt, sha256Bytes } from "../../../../node/src/storage/digest.ts";
 import { noBytes, toBytes } from "../../../../node/src/store/bytes.ts";
 import { stateHashFromProof } from "../../../../node/src/store/stateHash.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
 import { encodeWrites, type Write } from "../../../../node/src/store/writes.ts";
-import { storeOptions } from "../../../support/storeCommands.ts";
+import { createCurrentMachine, storeOptions } from "../../../support/storeCommands.ts";
 
 /** Too many to hash in one turn of the event loop on any machine. */
 const keyCount = 5_000;
@@ -33,8 +30,8 @@ const computeStateHash = (machine: StateMachine): Hash =>
 function restoredMember() {
   let index = 0;
   let hashCount = 0;
-  const source = createStateMachine(storeOptions);
-  const machine = createStateMachine({
+  const source = createCurrentMachine();
+  const machine = createCurrentMachine({
     ...storeOptions,
     sha256(bytes) {
       hashCount += 1;

@@ -17,9 +17,8 @@ import {
   onChain,
 } from "../../../../node/src/services/events/tables.ts";
 import { encodeRequest } from "../../../../node/src/stateMachine/request.ts";
-import { createStateMachine } from "../../../../node/src/stateMachine/stateMachine.ts";
 import { inMemory } from "../../../../node/src/testing/inMemory.ts";
-import { storeOptions } from "../../../support/storeCommands.ts";
+import { createCurrentMachine, storeOptions } from "../../../support/storeCommands.ts";
 import { paid, plainChain, shop } from "./plainChain.ts";
 
 const notes = service("notes", { ...onChain, noted: table(z.string()) });
@@ -109,7 +108,10 @@ test("a handler's exception is reported, although its timer succeeds", () => {
     count: () => undefined,
     exceptions,
   });
-  const machine = createStateMachine({ ...storeOptions, handlers: createHandlers([notes], host) });
+  const machine = createCurrentMachine({
+    ...storeOptions,
+    handlers: createHandlers([notes], host),
+  });
   function execute(index: number, command: Command): string {
     const request = toRequest(notes, command, { caller: null, idempotencyKey: null });
     const position = { index, term: term(1), timeMs: 5 };

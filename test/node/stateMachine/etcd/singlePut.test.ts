@@ -21,9 +21,8 @@ import {
 } from "../../../../node/src/stateMachine/etcd/singlePut.ts";
 import { encodeText } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { encodeRequest } from "../../../../node/src/stateMachine/request.ts";
-import { createStateMachine } from "../../../../node/src/stateMachine/stateMachine.ts";
 import { toBytes } from "../../../../node/src/store/bytes.ts";
-import { storeOptions } from "../../../support/storeCommands.ts";
+import { createCurrentMachine, storeOptions } from "../../../support/storeCommands.ts";
 
 const key = toBytes("key");
 /** On both sides of each point where a length takes one more byte. */
@@ -68,7 +67,7 @@ test("any other transaction is not mistaken for a single put", () => {
 
 test("a single put has the same effect as a put in a transaction with another operation", () => {
   const options = { ...storeOptions, makeSalt: () => toBytes("salt".repeat(4)) };
-  const machines = [createStateMachine(options), createStateMachine(options)];
+  const machines = [createCurrentMachine(options), createCurrentMachine(options)];
   const request_put = create(putRequest, { key, value: toBytes("value"), prev_kv: true });
   const request_txn = create(txnRequest, { success: [create(requestOp, { request_put })] });
   const commands = [transactionWith({ request_put }), transactionWith({ request_txn })];

@@ -12,13 +12,12 @@ import {
   rowKinds,
 } from "../../../../node/src/stateMachine/owners/rowKinds.ts";
 import { listOwners } from "../../../../node/src/stateMachine/owners/shares.ts";
-import { createStateMachine } from "../../../../node/src/stateMachine/stateMachine.ts";
 import { noBytes, toBytes } from "../../../../node/src/store/bytes.ts";
 import { memorySize, visitKeys } from "../../../../node/src/store/keyspace.ts";
 import type { Store } from "../../../../node/src/store/store.ts";
 import { type SpaceName, spaces } from "../../../../node/src/store/writes.ts";
 import { app, appOwner, below, prefix, put } from "../../../support/privateState.ts";
-import { storeOptions } from "../../../support/storeCommands.ts";
+import { createCurrentMachine, storeOptions } from "../../../support/storeCommands.ts";
 import { createTenants, type Tenants } from "./tenants.ts";
 
 const origin = { caller: null, idempotencyKey: null };
@@ -79,7 +78,7 @@ test("a row of a kind without an owner cannot be written", () => {
     putRow("system", toBytes("service/cache/1"), noBytes);
     return { kind: "applied", result: "" };
   };
-  const machine = createStateMachine({ ...storeOptions, handlers: { write } });
+  const machine = createCurrentMachine({ ...storeOptions, handlers: { write } });
   const position = { index: 1, term: term(1), timeMs: 0 };
   expect(machine.propose({ ...origin, service: "write", command: "" }, position)).toMatchObject({
     fault: { reason: expect.stringContaining("has no owner") },

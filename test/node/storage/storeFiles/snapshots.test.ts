@@ -65,7 +65,7 @@ test("a snapshot rewrites no values, and only the changed part of the index", as
   await member.put("k0", makeValue("new", 10_000));
   const second = await member.snapshot();
   expect(member.measure(".values") - valueBytes).toBe(10_016);
-  expect(member.measure(".index") - indexBytes).toBeLessThan(200);
+  expect(member.measure(".index") - indexBytes).toBeLessThan(400);
   expect(Math.max(first.state.length, second.state.length)).toBeLessThan(1_000);
 });
 

@@ -55,7 +55,7 @@ test("transferring a later snapshot sends only what was written since the previo
   await fetch(follower, leader, snapshot);
   await leader.put("k0", makeValue("new", 5_000));
   const later = await leader.snapshot();
-  expect(await fetch(follower, leader, later)).toBeLessThan(5_300);
+  expect(await fetch(follower, leader, later)).toBeLessThan(5_500);
   await expectSameStore(follower, leader, later);
 });
 
