@@ -15,7 +15,6 @@ import { authHandlers } from "./etcd/authHandlers.ts";
 import { storeHandlers } from "./etcd/storeHandlers.ts";
 import { recordTokenUse, recordTokenUseService } from "./etcd/tokenUses.ts";
 import type { Handlers, Outcome, Stage } from "./handlerTypes.ts";
-import { increment } from "./legacyCounter.ts";
 import { recordFormats } from "./memberFormats.ts";
 import { recordOsRegisters, recordOsRegistersService } from "./osRegisters.ts";
 import { drop, dropService } from "./owners/drop.ts";
@@ -27,7 +26,6 @@ import { shareHandlers } from "./shares.ts";
 import type { Transaction } from "./transaction.ts";
 
 const builtInHandlers: Handlers = {
-  counter: increment,
   "cluster-version": raiseVersion,
   [compactHistoryService]: compactHistory,
   [eraseResponsesService]: eraseResponses,

@@ -2,9 +2,8 @@
  * A client's request to a service, as it is sent to the leader.
  *
  * Layout: version 2 (1 byte); the caller's name in UTF-8, the service's name and the idempotency key, each after its
- * length (2 bytes, 0 for none); the rest is the command in the service's own encoding. Version 1, in logs of version
- * 0.1, has no caller, and its lengths have one byte. Version 3 has a `Forwarding` after its first byte: the id (16
- * bytes) and the term (6).
+ * length (2 bytes, 0 for none); the rest is the command in the service's own encoding. Version 3 has a `Forwarding` after
+ * its first byte: the id (16 bytes) and the term (6).
  */
 import { createBlockAllocator } from "../consensus/state/allocate.ts";
 import { type Term, term } from "../consensus/state/ids.ts";
@@ -71,26 +70,17 @@ export function encodeRequest(request: Request, forwarding?: Forwarding): Uint8A
   return bytes;
 }
 
-/** A request to increment the counter. */
-export function encodeIncrement(
-  by: number,
-  idempotencyKey: string | null,
-  caller: string | null = null,
-): Uint8Array {
-  return encodeRequest({ caller, service: "counter", idempotencyKey, command: String(by) });
-}
-
 /** @returns null when the bytes are not a request */
 export function decodeRequest(bytes: Uint8Array): Request | null {
   const input = reader(bytes);
   const version = readNumber(input, 1);
-  const [isLegacy, isForwarded] = [version === 1, version === forwardedLayoutVersion];
-  if (version !== layoutVersion && !isLegacy && !isForwarded) return null;
+  const isForwarded = version === forwardedLayoutVersion;
+  if (version !== layoutVersion && !isForwarded) return null;
   const forwarding = isForwarded
     ? { id: toBytes(readCharacters(saltBytes)), term: term(readNumber(input, 6)) }
     : undefined;
-  const caller = isLegacy ? "" : fromUtf8(readPrefixedText(2));
-  const [service, key] = [readPrefixedText(isLegacy ? 1 : 2), readPrefixedText(isLegacy ? 1 : 2)];
+  const caller = fromUtf8(readPrefixedText());
+  const [service, key] = [readPrefixedText(), readPrefixedText()];
   if (input.failed || caller === null || !isPrintable(service) || !isPrintable(key)) return null;
   return {
     caller: caller === "" ? null : caller,
@@ -100,8 +90,8 @@ export function decodeRequest(bytes: Uint8Array): Request | null {
     forwarding,
   };
 
-  function readPrefixedText(lengthBytes: number): string {
-    return readCharacters(readNumber(input, lengthBytes));
+  function readPrefixedText(): string {
+    return readCharacters(readNumber(input, 2));
   }
 
   function readCharacters(count: number): string {

@@ -1,7 +1,6 @@
 /** Requests generated from the routes' parameters: valid, almost valid, and random. */
 import * as fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { byMax } from "../../../node/src/stateMachine/legacyCounter.ts";
 import { runs } from "../support/runs.ts";
 import { sendRaw } from "./client.ts";
 import { encodeRequest, increments, type Request, requests, routes } from "./requests.ts";
@@ -46,7 +45,7 @@ test("every request gets a documented response, and only increments change the c
       expect(target.logged()).toEqual([]);
 
       const applied = target.applied().slice(before);
-      expect(applied.filter((by) => !Number.isInteger(by) || by < 1 || by > byMax)).toEqual([]);
+      expect(applied.filter((by) => !Number.isInteger(by) || by < 1 || by >= 2 ** 31)).toEqual([]);
       const possible = sent.flat().filter(({ method }) => method === "POST").length;
       const acknowledged = received.flat().filter(({ body }) => body.startsWith('{"value":'));
       expect(applied.length).toBeLessThanOrEqual(possible);

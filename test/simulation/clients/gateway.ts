@@ -4,8 +4,8 @@ import {
   confirmedReadIndex,
   termToConfirm,
 } from "../../../node/src/consensus/replication/reads.ts";
-import { encodeIncrement } from "../../../node/src/stateMachine/request.ts";
 import type { CounterInput } from "../../../scripts/lab/chaos/judge/counterModel.ts";
+import { encodeIncrement } from "../../support/counterCommand.ts";
 import type { CallResult } from "../process/calls.ts";
 import type { Process } from "../process/process.ts";
 import { hasMadeUpLog } from "../world/host.ts";

@@ -8,8 +8,8 @@
 
 import type { ContractView } from "../../../node/src/consensus/state/contractView.ts";
 import { mandate } from "../../../node/src/consensus/state/ids.ts";
-import { encodeIncrement } from "../../../node/src/stateMachine/request.ts";
 import type { Random } from "../../../scripts/lib/random.ts";
+import { encodeIncrement } from "../../support/counterCommand.ts";
 import { handOver } from "../contract/mandates.ts";
 import type { Process } from "../process/process.ts";
 import type { Caller, Lie } from "../world/chain.ts";

@@ -7,9 +7,9 @@ import type { Replica } from "../../../node/src/consensus/state/replica.ts";
 import type { Snapshot } from "../../../node/src/consensus/state/snapshot.ts";
 import { createExecutor, type OnDenied } from "../../../node/src/runtime/state/executor.ts";
 import type { Replicated } from "../../../node/src/runtime/state/replicated.ts";
+import { counterKey } from "../../../node/src/stateMachine/counterKey.ts";
 import { createLookup } from "../../../node/src/stateMachine/etcd/rights.ts";
 import { idempotencyRecordKey } from "../../../node/src/stateMachine/idempotency.ts";
-import { counterKey, parseCount } from "../../../node/src/stateMachine/legacyCounter.ts";
 import type { Outcome } from "../../../node/src/stateMachine/outcome.ts";
 import { createStateMachine } from "../../../node/src/stateMachine/stateMachine.ts";
 import type { LeaseTimes } from "../../../node/src/stateMachine/transaction.ts";
@@ -17,6 +17,7 @@ import { type Bytes, toBytes } from "../../../node/src/store/bytes.ts";
 import { changesAfter, versionAt } from "../../../node/src/store/keyspace.ts";
 import { finish } from "../../../node/src/store/steps.ts";
 import type { Moment, Store } from "../../../node/src/store/store.ts";
+import { counterHandlers, parseCount } from "../../support/counterCommand.ts";
 import { fastBytes } from "../digest.ts";
 import { Violation } from "../oracle/violation.ts";
 
@@ -54,7 +55,12 @@ export function createApplied(
   { snapshot }: Pick<Replica, "snapshot">,
   leaseTimes: LeaseTimes,
 ): Applied {
-  const machine = createStateMachine({ sha256: fastBytes, makeSalt: () => salt, leaseTimes });
+  const machine = createStateMachine({
+    sha256: fastBytes,
+    makeSalt: () => salt,
+    leaseTimes,
+    handlers: counterHandlers,
+  });
   let appliedIndex = 0;
   let capturedIndex = 0;
   let before = machine.committed();

@@ -1,6 +1,6 @@
 /** Schedules for rules about leaders: which terms they take, what they commit, which members they remove. */
 import assert from "node:assert/strict";
-import { encodeIncrement } from "../../../node/src/stateMachine/request.ts";
+import { encodeIncrement } from "../../support/counterCommand.ts";
 import { createLie } from "../faults/lies.ts";
 import type { Fault } from "../faults/plan.ts";
 import type { Schedule, Stage } from "../stage.ts";

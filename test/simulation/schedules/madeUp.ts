@@ -1,7 +1,7 @@
 /** A node whose host shows it a made-up cluster, among members that know the real one. */
 
 import assert from "node:assert/strict";
-import { encodeIncrement } from "../../../node/src/stateMachine/request.ts";
+import { encodeIncrement } from "../../support/counterCommand.ts";
 import { coldStart } from "../contract/mandates.ts";
 import { fastDigest } from "../digest.ts";
 import { withOwnBeginning } from "../faults/lies.ts";

@@ -4,7 +4,7 @@ import type { Entry } from "../../consensus/state/entry.ts";
 import { preventFreeing } from "../../consensus/state/freeable.ts";
 import { entryAt } from "../../consensus/state/log.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
-import { counterKey } from "../../stateMachine/legacyCounter.ts";
+import { counterKey } from "../../stateMachine/counterKey.ts";
 import type { LogPage, LogRecord, MayRead } from "../nodeApi.ts";
 import { describePayload } from "./describe.ts";
 

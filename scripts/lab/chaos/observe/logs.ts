@@ -3,7 +3,7 @@
  * different entries, or one node returns a different entry than before.
  */
 import { z } from "zod";
-import { counterKey } from "../../../../node/src/stateMachine/legacyCounter.ts";
+import { counterKey } from "../../../../node/src/stateMachine/counterKey.ts";
 import type { NodeUnderTest, Unobserved } from "../../clusterUnderTest.ts";
 import { call } from "../clients/call.ts";
 

@@ -11,7 +11,7 @@ import {
 } from "../../../../node/src/runtime/proofs/proof.ts";
 import { createProofs } from "../../../../node/src/runtime/proofs/proofs.ts";
 import { createReplicated } from "../../../../node/src/runtime/state/replicated.ts";
-import { counterKey } from "../../../../node/src/stateMachine/legacyCounter.ts";
+import { counterKey } from "../../../../node/src/stateMachine/counterKey.ts";
 import { makeSalt, sha256Bytes, sha256Chain } from "../../../../node/src/storage/digest.ts";
 import { noBytes, toBytes } from "../../../../node/src/store/bytes.ts";
 import { stateHashFromProof } from "../../../../node/src/store/stateHash.ts";

@@ -27,7 +27,7 @@ import {
 import { type Entry, makeEntry } from "../../../../node/src/consensus/state/entry.ts";
 import { noHash, term } from "../../../../node/src/consensus/state/ids.ts";
 import type { Proof } from "../../../../node/src/runtime/proofs/proof.ts";
-import { counterKey } from "../../../../node/src/stateMachine/legacyCounter.ts";
+import { counterKey } from "../../../../node/src/stateMachine/counterKey.ts";
 import { sha256Chain, sha256Tree } from "../../../../node/src/storage/digest.ts";
 import { releasedBuilds } from "../../../../scripts/contracts/builds/build.ts";
 import { membershipBytecode } from "../../../../scripts/contracts/membership.bytecode.ts";

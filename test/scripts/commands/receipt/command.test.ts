@@ -2,7 +2,7 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
-import { counterKey } from "../../../../node/src/stateMachine/legacyCounter.ts";
+import { counterKey } from "../../../../node/src/stateMachine/counterKey.ts";
 import { createLayout } from "../../../../scripts/clusterAccess/layout.ts";
 import type { ClusterRecord } from "../../../../scripts/clusterAccess/record.ts";
 import { sharedFolder } from "../../../support/folders.ts";

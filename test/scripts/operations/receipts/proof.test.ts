@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Proof } from "../../../../node/src/runtime/proofs/proof.ts";
-import { counterKey } from "../../../../node/src/stateMachine/legacyCounter.ts";
+import { counterKey } from "../../../../node/src/stateMachine/counterKey.ts";
 import { isProof, verifyProof } from "../../../../scripts/operations/receipts/proof.ts";
 import { roster, sampleProof, sampleReceipt } from "../../commands/receipt/samples.ts";
 

@@ -1,18 +1,18 @@
-/**
- * The counter of the first releases, kept so that their logs and requests still work. It is a number that only grows.
- * It is stored under an ordinary key, as decimal text.
- */
-import { type Bytes, singleKey, toBytes } from "../store/bytes.ts";
-import type { Outcome } from "./handlerTypes.ts";
-import type { Transaction } from "./transaction.ts";
+/** The smallest command for tests of the state machine and for the simulation: it adds to a number under an ordinary key. */
+import { counterKey } from "../../node/src/stateMachine/counterKey.ts";
+import type { Handlers, Outcome } from "../../node/src/stateMachine/handlerTypes.ts";
+import { encodeRequest } from "../../node/src/stateMachine/request.ts";
+import type { Transaction } from "../../node/src/stateMachine/transaction.ts";
+import { type Bytes, singleKey, toBytes } from "../../node/src/store/bytes.ts";
 
-export const counterKey = toBytes("dstack-cluster/counter");
-export const byMin = 1;
-export const byMax = 2 ** 31 - 1;
+export const counterHandlers: Handlers = { counter: increment };
 
-/** Whether the counter can be incremented by `by`. */
-export function isIncrement(by: number): boolean {
-  return Number.isInteger(by) && by >= byMin && by <= byMax;
+export function encodeIncrement(
+  by: number,
+  idempotencyKey: string | null,
+  caller: string | null = null,
+): Uint8Array {
+  return encodeRequest({ caller, service: "counter", idempotencyKey, command: String(by) });
 }
 
 /** @param value the value of `counterKey`; null if it is not set */
@@ -20,10 +20,10 @@ export function parseCount(value: Bytes | null): number | null {
   return value === null ? 0 : readInteger(value);
 }
 
-/** @param command the amount to add, as decimal text */
-export function increment(transaction: Transaction, command: string): Outcome {
+/** @param command the amount to add, as decimal text. Zero is refused, which gives an entry that changes nothing. */
+function increment(transaction: Transaction, command: string): Outcome {
   const by = readInteger(command);
-  if (by === null || !isIncrement(by)) {
+  if (by === null || by === 0) {
     return { kind: "refused", reason: "not a command of counter" };
   }
   transaction.rights.requireWrite(singleKey(counterKey));
@@ -34,11 +34,6 @@ export function increment(transaction: Transaction, command: string): Outcome {
     return { kind: "refused", reason };
   }
   const value = count + by;
-  if (value > Number.MAX_SAFE_INTEGER) {
-    const limitText = `at most ${Number.MAX_SAFE_INTEGER}`;
-    const reason = `the counter stands at ${count} and holds ${limitText}: ${by} is too much`;
-    return { kind: "refused", reason };
-  }
   transaction.put("data", counterKey, toBytes(String(value)));
   return { kind: "applied", result: String(value) };
 }
