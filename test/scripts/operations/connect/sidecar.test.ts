@@ -304,8 +304,7 @@ test("a sidecar with a namespace serves only while the app has the role private"
   const { put, log, reports } = startSidecar([member], { checkEveryMs: 10 }, { namespace: true });
   await expect.poll(log, patience).toContain("needs the role `private`");
   roles.push("private");
-  // This store has no private state, but the call gets that far.
-  expect(await put()).toContain("private state is not available");
+  expect(await put()).toBe("stored");
   reports.length = 0;
   roles.pop();
   await expect.poll(log, patience).toContain("needs the role `private`");
