@@ -6,9 +6,8 @@
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { listNames } from "../../../node/src/runtime/contract/memberNames.ts";
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
+import { isTooOld, oldestRelease } from "../../lib/oldestRelease.ts";
 import { createOthersObserver, type OtherMember } from "./otherMembers.ts";
-
-const oldestRelease = "0.7.0";
 
 /** For a run that restarts all members. A single member has no peers. */
 export async function checkRollingUpgrade(
@@ -27,10 +26,7 @@ export async function checkRollingUpgrade(
 export function findOldMemberRefusals(members: readonly OtherMember[]): readonly string[] {
   const old = members.filter(
     ({ departing, revoked, state: { version } }) =>
-      !departing &&
-      !revoked &&
-      version !== null &&
-      version.localeCompare(oldestRelease, "en", { numeric: true }) < 0,
+      !departing && !revoked && version !== null && isTooOld(version),
   );
   if (old.length === 0) return [];
   const names = listNames(old.map(({ name }) => printable(name)));

@@ -1,5 +1,5 @@
 /** Encrypts a backup with age (https://age-encryption.org/v1). The library is loaded only if there are recipients. */
-import { ClusterError, getErrorMessage } from "../../errors.ts";
+import { ClusterError } from "../../errors.ts";
 
 export class RecipientError extends ClusterError<{ readonly code: "backup.recipient" }> {}
 
@@ -18,8 +18,10 @@ export async function createEncrypter(
   for (const recipient of recipients) {
     try {
       encrypter.addRecipient(recipient);
-    } catch (error) {
-      const reason = pluginRecipient.test(recipient) ? pluginProblem : getErrorMessage(error);
+    } catch {
+      const reason = pluginRecipient.test(recipient)
+        ? pluginProblem
+        : "check it for a typing mistake";
       const message = `${variable}: expected public keys as \`age-keygen\` prints them, got ${recipient}: ${reason}`;
       throw new RecipientError({ code: "backup.recipient" }, message);
     }

@@ -11,7 +11,7 @@ function parse(line: string, keys = "") {
 test.each([
   ["https://a.example", 1],
   ["https://a.example https://b.example", 2],
-  ["https://a.example https://b.example/x,y https://c.example", 2],
+  ["https://a.example https://b.example/x%2Cy https://c.example", 2],
   ["https://a.example/1 https://a.example/2 https://c.example", 3],
   ["http://a.example http://b.example https://c.example", 3],
   ["http://a.example http://b.example https://c.example --attest", 3],

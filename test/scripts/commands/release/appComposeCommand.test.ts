@@ -89,12 +89,12 @@ test.each<readonly [args: readonly string[], code: number, expected: RegExp]>([
   [
     [...release, RPC_URLS, CONTRACT_ADDRESS, `BACKUP_RECIPIENTS=age1${"q".repeat(58)}`],
     2,
-    /BACKUP_RECIPIENTS: expected public keys .*checksum/,
+    /BACKUP_RECIPIENTS: expected public keys .*typing mistake/,
   ],
   [
     [...release, RPC_URLS, CONTRACT_ADDRESS, `PRIVATE_BACKUP_RECIPIENTS=age1${"q".repeat(58)}`],
     2,
-    /PRIVATE_BACKUP_RECIPIENTS: expected public keys .*checksum/,
+    /PRIVATE_BACKUP_RECIPIENTS: expected public keys .*typing mistake/,
   ],
   [
     [...release, RPC_URLS, CONTRACT_ADDRESS, `BACKUP_RECIPIENTS=AGE-SECRET-KEY-1${"Q".repeat(58)}`],
@@ -114,7 +114,7 @@ test.each<readonly [args: readonly string[], code: number, expected: RegExp]>([
 test.each([
   ["SERVICES_OFF=events", "workers needs events"],
   ["SERVICES_ON=countr", "SERVICES_ON: expected some of"],
-  ["SERVICES=/app/a.ts;/app/b.ts", "only a comma between them"],
+  ["SERVICES=/app/a.ts;/app/b.ts", "separated by commas"],
   ["FRONT_PORTS=8180-8190", "includes 8181"],
   ["FRONT_PORTS=8085-8095", "8090 belongs to dstack's guest agent"],
   ["SHARED_PORTS=db:8181", "8181 is the node's own"],

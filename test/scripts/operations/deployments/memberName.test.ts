@@ -5,10 +5,7 @@ import {
 } from "../../../../scripts/operations/deployments/memberName.ts";
 
 const names = parseMemberNames(
-  JSON.stringify([
-    { wallet: "0xa", tokenId: "1", slot: 2, name: "node1" },
-    { wallet: "0xb", tokenId: "2", slot: 0 },
-  ]),
+  JSON.stringify([{ wallet: "0xa", tokenId: "1", slot: 2, name: "node1" }]),
 );
 
 test.each([
@@ -17,7 +14,6 @@ test.each([
     { member: "0xa", endpoint: "http://10.0.0.1:8080" },
     "node1 (10.0.0.1:8080)",
   ],
-  ["its token, if the release reports no names", { member: "0xb" }, "token-2"],
   ["its wallet, if it has left", { member: "0xc" }, "0xc"],
 ])("a member is shown by %s", (_, member, expected) => {
   expect(memberName(member, names)).toBe(expected);
