@@ -1,6 +1,5 @@
 /** Creates folders at paths that a user has chosen. */
-import type { Stats } from "node:fs";
-import { chmod, mkdir, stat } from "node:fs/promises";
+import { chmod, mkdir } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 
 /**
@@ -10,17 +9,12 @@ import { dirname, resolve } from "node:path";
  * @throws the system's error for the folder that could not be created
  */
 export async function makeFolder(path: string): Promise<readonly string[]> {
-  const folder = resolve(path);
-  const parent = dirname(folder);
-  const createdParents = (await statOrNull(parent)) === null ? await makeFolder(parent) : [];
-  try {
-    await mkdir(folder);
-  } catch (error) {
-    // It already existed, or another process created it first.
-    if ((await statOrNull(folder))?.isDirectory() === true) return createdParents;
-    throw error;
-  }
-  return [...createdParents, folder];
+  const created: string[] = [];
+  const outermost = await mkdir(resolve(path), { recursive: true });
+  if (outermost === undefined) return created;
+  for (let folder = resolve(path); folder.length >= outermost.length; folder = dirname(folder))
+    created.unshift(folder);
+  return created;
 }
 
 /**
@@ -34,8 +28,4 @@ export async function makePrivateFolder(path: string): Promise<readonly string[]
     if (error.code !== "EPERM") throw error;
   });
   return created;
-}
-
-function statOrNull(path: string): Promise<Stats | null> {
-  return stat(path).catch(() => null);
 }

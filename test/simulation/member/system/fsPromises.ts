@@ -1,6 +1,5 @@
 /** The part of `node:fs/promises` that the journal uses: it creates and syncs its directory, and asks for room. */
 import { promisify } from "node:util";
-import { systemError } from "./disk.ts";
 import { disk, fsyncSync, inThreadPool, openSync } from "./fs.ts";
 import { nowMs } from "./scheduler.ts";
 
@@ -14,10 +13,6 @@ export async function open(path: string, flags: number) {
   };
 }
 
-export async function stat() {
-  return { isDirectory: () => true };
-}
-
 export async function statfs() {
   await run(() => undefined);
   const own = disk();
@@ -28,8 +23,7 @@ export async function statfs() {
   return { bsize: 1, blocks: capacityBytes + own.foreignBytes, bavail };
 }
 
-export async function mkdir(path: string): Promise<void> {
-  throw systemError("EEXIST", "mkdir", path);
-}
+/** The directory always exists. */
+export async function mkdir(): Promise<void> {}
 
 export async function chmod(): Promise<void> {}
