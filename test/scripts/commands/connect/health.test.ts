@@ -1,10 +1,11 @@
 /** `connect` passes connections on to members that serve. */
 import { once } from "node:events";
-import { get } from "node:http";
-import { createServer } from "node:https";
+import { createServer as createHttpServer, get } from "node:http";
 import { connect } from "node:net";
 import { text } from "node:stream/consumers";
+import { createServer } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
+import { createHealthReports, healthProtocol } from "../../../../node/src/http/healthReports.ts";
 import { createTlsIdentity } from "../../../../node/src/transport/identity.ts";
 import { type Member, openTunnel } from "../../../../scripts/operations/connect/tunnel.ts";
 import { formatPin } from "../../../../scripts/operations/verify/channel.ts";
@@ -15,16 +16,29 @@ const reverifyAfterMs = 1_000_000;
 
 type Health = "healthy" | "cut off" | "silent";
 
-/** It answers other paths than /health with its name. */
+/** It reports its health as a node does, and responds to every request with its name. */
 async function startMember(name: string, health: Health = "healthy") {
   const { certificate: cert, privateKey, tlsKey } = await createTlsIdentity(host);
   const key = privateKey.export({ type: "pkcs8", format: "pem" });
   const state = { health };
+  const reports = createHealthReports(
+    () =>
+      state.health === "cut off"
+        ? { ok: false, condition: "noLeader", reason: "no leader" }
+        : { ok: true },
+    async () => null,
+  );
+  onTestFinished(reports.close);
+  const http = createHttpServer({ keepAliveTimeout: reverifyAfterMs }, (_, response) =>
+    response.end(name),
+  );
   const server = createServer(
-    { cert, key, keepAliveTimeout: reverifyAfterMs },
-    ({ url }, response) => {
-      if (url !== "/health" || state.health === "healthy") response.end(name);
-      else if (state.health === "cut off") response.writeHead(503).end('{"detail":"no leader"}');
+    { cert, key, ALPNCallback: ({ protocols }) => protocols[0] },
+    (socket) => {
+      if (socket.alpnProtocol !== healthProtocol) return void http.emit("connection", socket);
+      const write = socket.write.bind(socket);
+      socket.write = (lines: Buffer | string) => state.health === "silent" || write(lines);
+      reports.serve(socket);
     },
   );
   const endpoint = `https://${host}:${await listenLocally(server)}`;

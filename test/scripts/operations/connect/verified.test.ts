@@ -37,7 +37,10 @@ vi.mock("../../../../scripts/operations/verify/queryMembers.ts", () => ({
   queryMembers: vi.fn(async () => ({
     listedMembers: records.map((member) => ({
       member,
-      attestation: { kind: "answer", value: {} },
+      attestation: {
+        kind: "answer",
+        value: { grace: { chainMs: 3_600_000, collateralMs: 86_400_000 } },
+      },
     })),
     unlistedNode: null,
   })),
