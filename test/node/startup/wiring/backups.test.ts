@@ -26,10 +26,6 @@ const emptyBackup = {
 test("ALLOW_RESTORE: a node with real quotes begins a restore only with it", async () => {
   async function beginRestore(ALLOW_RESTORE: string) {
     const node = await createTestBed(simulator).serve({ ALLOW_RESTORE });
-    // The node has to have a leader first.
-    await until(async () =>
-      expect((await node.request("POST /@cluster/restore/inspect")).status).toBe(200),
-    );
     const headers = { "restore-ticket": "ab".repeat(32) };
     return await node.request("POST /@cluster/restore/staged", emptyBackup, { headers });
   }

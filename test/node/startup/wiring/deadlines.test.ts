@@ -70,7 +70,7 @@ test("the time left without the chain is reported from the first failed read unt
   skip(bed, 70 * hourMs);
   await expectHoursLeft(node, { "chain member": 2, "chain writes": -46 });
   expect(await runDoctor(node)).toMatch(
-    /^ill: .* apps ends in 1\d\d minutes\nill: .* ended 46 hours ago$/,
+    /^ill: .* apps ends in (2 hours|1 hour, \d+ minutes)\nill: .* ended 1 day, 22 hours ago$/,
   );
 });
 
@@ -90,7 +90,7 @@ test("Intel's deadline is reported for a member, and for an app until it is upda
   expect(await signIn(node, outdated)).toHaveProperty("tcbGraceEndsMs", Date.parse("2025-03-28"));
   expect(await readHoursLeft(node)).toEqual({ "tcb member": 192, [`tcb ${appId}`]: 192 });
   expect(await runDoctor(node)).toMatch(
-    new RegExp(`doubtful: .*${outdated.deviceId}.*${appId} ends in 7 days`),
+    new RegExp(`doubtful: .*${outdated.deviceId}.*${appId} ends in 8 days`),
   );
   await signIn(node, await startOwnSimulator({ args: appArgs }));
   expect(await readHoursLeft(node)).toEqual({ "tcb member": 192 });
@@ -145,7 +145,7 @@ test("members serve for 70 hours with expired collateral, and return by themselv
 
   pccs.state.faults = ["unavailable"];
   await until(async () =>
-    expect(await runDoctor(first)).toMatch(/^doubtful: .*collateral.* in 3 days$/),
+    expect(await runDoctor(first)).toMatch(/^doubtful: .*collateral.* in 3 days, 2 hours$/),
   );
   skip(bed, expiresMs + 70 * hourMs - Date.now());
   await until(async () => {
@@ -174,7 +174,7 @@ test("members serve for 70 hours with expired collateral, and return by themselv
   await expect(signIn(restarted, app)).rejects.toThrow(UnavailableError);
   await expectHoursLeft(restarted, hoursLeft(-1));
   await until(async () =>
-    expect(await runDoctor(first)).toMatch(/^ill: .* ended 6\d minutes ago$/),
+    expect(await runDoctor(first)).toMatch(/^ill: .* ended 1 hour(, \d minutes?)? ago$/),
   );
   expect((await listMembers()).map(({ attestation }) => attestation)).toEqual([
     "self",

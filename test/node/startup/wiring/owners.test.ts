@@ -8,17 +8,13 @@ import { createTestBed, type TestNode, until, useSimulator } from "./testBed.ts"
 const simulator = await useSimulator();
 const withVault = { SERVICES: join(import.meta.dirname, "../../../support/services/pinVault.ts") };
 
-/** Resolves once the cluster has its newest version. */
-function setShare({ request }: TestNode, owner: string, limit: number | null) {
-  return until(async () =>
-    expect((await request("PUT /@cluster/shares", { owner, limit })).status).toBe(200),
-  );
+async function setShare({ request }: TestNode, owner: string, limit: number | null) {
+  expect((await request("PUT /@cluster/shares", { owner, limit })).status).toBe(200);
 }
 
 test("a service that is added later is recorded without any call, and stays guarded without its code", async () => {
   const { serve } = createTestBed(simulator);
   const first = await serve();
-  await setShare(first, "clients", null);
   await first.stop();
   const second = await serve(withVault);
   await until(async () =>

@@ -128,10 +128,11 @@ export function createTestBed(simulator: Simulator, genesisSize = 1) {
     setClockSpeed: (factor: number) => clock.setSpeed(factor),
     /** Moves the clock forward, and leaves it standing there. */
     stepClock: (ms: number) => clock.setSpeed(0, ms),
-    /** Resolves once the node is healthy. */
+    /** Resolves once the node is healthy, and has the newest cluster version. */
     async serve(...args: Parameters<typeof start>): Promise<TestNode> {
       const node = await start(...args);
       await node.waitUntilHealthy();
+      await waitForNewestVersion(node);
       return node;
     },
     /** Like `serve`, with the guest book in `SERVICES`. Resolves once the cluster's version allows its private value. */
@@ -142,12 +143,7 @@ export function createTestBed(simulator: Simulator, genesisSize = 1) {
       );
       return node;
     },
-    /**
-     * Resolves once all members are healthy and the cluster has the newest version. The first one leads.
-     *
-     * The leader raises the version only while it reaches every member, so a test that stopped one sooner would go on
-     * without private keys.
-     */
+    /** Resolves once all members are healthy and the cluster has the newest version. The first one leads. */
     async serveAll(
       variables: Variables = {},
       getAdapters: (instance: number) => Partial<Adapters> = () => ({}),
@@ -158,13 +154,18 @@ export function createTestBed(simulator: Simulator, genesisSize = 1) {
         await until(() => expect(chain.listings.size).toBe(instance + 1));
       }
       for (const node of nodes) await node.waitUntilHealthy();
-      await until(async () => {
-        const { text } = await (nodes.at(-1) ?? expect.unreachable()).request("GET /metrics");
-        expect(text).toContain(`dstack_cluster_version ${newestVersion}\n`);
-      });
+      await waitForNewestVersion(nodes.at(-1) ?? expect.unreachable());
       return nodes;
     },
   };
+}
+
+/** The first leader raises the version a moment after it begins to serve. */
+function waitForNewestVersion({ request }: TestNode): Promise<void> {
+  return until(async () => {
+    const { text } = await request("GET /metrics");
+    expect(text).toContain(`dstack_cluster_version ${newestVersion}\n`);
+  });
 }
 
 async function startTestNode(environment: Variables, adapters: Adapters, exitCount: number) {
