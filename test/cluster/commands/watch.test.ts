@@ -58,9 +58,10 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-test("a private service's error is shown in full", async () => {
+test("a private service's error is printed in full, and its caller does not get it", async () => {
   const { status, text } = await post(`${urls[0]}/wrong`, {}, patienceMs);
-  expect([status, text]).toEqual([500, expect.stringContaining("expected string")]);
+  expect([status, text]).toEqual([500, expect.not.stringContaining("expected string")]);
+  await expect.poll(start.output).toContain("expected string");
 });
 
 test("the last of several saves is served, and the data stay", async () => {
