@@ -23,7 +23,14 @@ export type Handshake = {
    * @param dialled the member that is expected there; `null` for an incoming connection
    */
   admit(body: Uint8Array, key: BootKey, dialled: MemberId | null): Promise<Boot | Rejection>;
+  /** Refuses this boot's hellos from now on. Only its reports show that its release is too old, and a boot keeps its program. */
+  refuseAsTooOld(boot: Boot): Rejection;
 };
+
+const tooOld = rejection(
+  "protocol-version",
+  "a release before 0.7.0: upgrade all members to 0.7.0 first, or restart them all at once with this release",
+);
 
 export function createHandshake(options: {
   readonly cluster: Cluster;
@@ -35,6 +42,7 @@ export function createHandshake(options: {
   readonly verify: VerifyBoot;
 }): Handshake {
   const { cluster, digest, isListed, helloBytesMax } = options;
+  const oldBoots = new Map<MemberId, BootKey>();
   let wasRefused = false;
 
   async function admit(
@@ -48,6 +56,7 @@ export function createHandshake(options: {
     const { proof } = hello;
     const refusal =
       rejectHello(hello, { cluster, key, dialled, isListed }) ??
+      (oldBoots.get(proof.wallet) === key ? tooOld : null) ??
       (await awaitVerification(options.verify(proof), options.verifyMs));
     // The roster may have changed during the verification.
     if (!isListed(proof.wallet)) return refusal ?? notListed(proof.wallet);
@@ -68,7 +77,12 @@ export function createHandshake(options: {
   const markHelloRejected = () => {
     wasRefused = true;
   };
-  return { hello, onHelloRejected: markHelloRejected, admit };
+  function refuseAsTooOld({ member, bootKey }: Boot): Rejection {
+    oldBoots.set(member, bootKey);
+    return tooOld;
+  }
+
+  return { hello, onHelloRejected: markHelloRejected, admit, refuseAsTooOld };
 }
 
 /** The cheap checks, done before the proof is verified. */

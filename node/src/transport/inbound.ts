@@ -4,6 +4,7 @@ import type { Message } from "../consensus/message.ts";
 import type { Boot, BootKey } from "../consensus/state/ids.ts";
 import { ClusterError } from "../errors.ts";
 import type { PeerRequest, PeerResponse } from "../runtime/ports.ts";
+import { oldestVersion } from "../stateMachine/clusterVersion.ts";
 import { decodeFrame, type Frame } from "./codec.ts";
 import { silentSweepsMax, type TransportContext } from "./context.ts";
 import { createFrameReader } from "./frame.ts";
@@ -26,7 +27,11 @@ export type Inbound = {
 
 type InboundChannel = { readonly boot: Boot; readonly link: Link };
 
-export function createInbound(context: TransportContext): Inbound {
+/** @param dropOutbound closes this boot's own channel to that boot */
+export function createInbound(
+  context: TransportContext,
+  dropOutbound: (boot: Boot) => void,
+): Inbound {
   const { limits, rejections, events } = context;
   /** In order of arrival. */
   const channels = new Map<BootKey, InboundChannel>();
@@ -44,7 +49,7 @@ export function createInbound(context: TransportContext): Inbound {
 
     const inbound = { boot, link };
     channels.set(boot.bootKey, inbound);
-    link.listen(createFrameHandler(inbound, context));
+    link.listen(createFrameHandler(inbound, context, dropOutbound));
     void link.closed.then(() => {
       if (channels.get(boot.bootKey) === inbound) channels.delete(boot.bootKey);
     });
@@ -98,7 +103,8 @@ export function createInbound(context: TransportContext): Inbound {
 
 function createFrameHandler(
   { boot, link }: InboundChannel,
-  { events, limits, rejections }: TransportContext,
+  { events, handshake, limits, rejections }: TransportContext,
+  dropOutbound: (boot: Boot) => void,
 ): (frame: Frame) => Rejection | null {
   let inFlight = 0;
 
@@ -126,6 +132,10 @@ function createFrameHandler(
   return (frame) => {
     switch (frame.kind) {
       case "message":
+        if (frame.message.kind === "report" && frame.message.clusterVersionMax < oldestVersion) {
+          dropOutbound(boot);
+          return handshake.refuseAsTooOld(boot);
+        }
         events.message(boot, frame.message);
         return null;
       case "request": {

@@ -1,3 +1,4 @@
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Message } from "../../../node/src/consensus/message.ts";
 import { type Boot, mandate } from "../../../node/src/consensus/state/ids.ts";
@@ -6,6 +7,7 @@ import { encodeFrame } from "../../../node/src/transport/codec.ts";
 import { createBootIdentity } from "../../../node/src/transport/identity.ts";
 import { freePort } from "../../support/processes.ts";
 import { connectAs, encodeHello, startFakePeer, unreachableAddress } from "./fakePeers.ts";
+import { messagesByKind } from "./samples.ts";
 import {
   alice,
   appraisal,
@@ -35,6 +37,28 @@ test("members on each other's roster exchange messages in order", async () => {
     Array.from({ length: 100 }, (_, at) => at + 1),
   );
   expect(b.messages.every(({ from }) => from.bootKey === a.boot.bootKey)).toBe(true);
+});
+
+test("a boot that reports a release before 0.7.0 gets no channel in either direction, until it restarts", async () => {
+  const [sample] = await fc.sample(messagesByKind.report, { numRuns: 1 });
+  const report = (clusterVersionMax: number) => ({ ...sample, clusterVersionMax }) as Message;
+  const [a, old] = [await startPeer(alice), await startPeer(bob)];
+  await connectPeers(a, old);
+
+  old.peers.send(a.boot, report(7));
+  // Both sides dial again.
+  await eventually(() => a.rejected("protocol-version") >= 6);
+  expect([a.connected, a.disconnected]).toEqual([[old.boot], [old.boot]]);
+  expect([old.connected, old.disconnected]).toEqual([[a.boot], [a.boot]]);
+  expect(a.messages).toEqual([]);
+  expect(a.peers.otherVersion()).toContain("upgrade all members to 0.7.0 first");
+
+  await old.peers.close();
+  const upgraded = await startPeer(bob, { port: old.peers.port });
+  upgraded.peers.setRoster([a.address]);
+  await eventually(() => a.connected.length === 2 && upgraded.connected.length === 1);
+  upgraded.peers.send(a.boot, report(8));
+  await eventually(() => a.messages.length === 1);
 });
 
 test("a restarted member is reached under its new key, and no longer under the old", async () => {
