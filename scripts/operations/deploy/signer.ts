@@ -145,13 +145,14 @@ async function openAccount(options: SignerOptions): Promise<Account | null> {
   if (wallet === null) return null;
   const { toAccount } = await import("viem/accounts");
   const { keystore = options.account, passwordFile = "" } = options;
-  // `cast` reads these files without a limit, and takes a byte-order mark for text. A pipe must be left to it.
+  // `cast` reads these files without a limit, and takes a byte-order mark or a first blank line for text. A pipe must be left to it.
   const [, savedPassword] = [options.keystore, passwordFile].map((file) =>
     file && statSync(file, { throwIfNoEntry: false })?.isFile() ? readArgumentFile(file) : null,
   );
   let input: number | null = null;
   if (keystore !== undefined && passwordFile === "") input = await openPasswordFile(keystore);
-  else if (keystore !== undefined && savedPassword != null) input = saveInMemory(savedPassword);
+  else if (keystore !== undefined && savedPassword != null)
+    input = saveInMemory(savedPassword.replace(/^\s*\n/, ""));
   const passwordPath = input === null ? passwordFile : "/dev/stdin";
   const password = keystore && passwordPath ? ["--password-file", passwordPath] : [];
   const signWithCast = async (command: readonly string[], payloadArguments: readonly string[]) =>

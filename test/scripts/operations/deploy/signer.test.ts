@@ -199,10 +199,10 @@ test("a keystore without a terminal fails with an error that names --password-fi
   );
 });
 
-test("a password file may have a byte-order mark, and must be UTF-8", async () => {
+test("a password file may have a byte-order mark and blank lines, and must be UTF-8", async () => {
   const { options } = await importKeystore(temporaryFolder());
   const [, keystore = "", , passwordFile = ""] = options;
-  await writeFile(passwordFile, "\ufeffsecret\r\n\r\n");
+  await writeFile(passwordFile, "\ufeff\r\nsecret\r\n\r\n");
   await expect(signerAt(gwei, { keystore, passwordFile })).resolves.toBeDefined();
   for (const password of ["\ufeffsecret", "secret"]) {
     await writeFile(passwordFile, password, "utf16le");
