@@ -1,5 +1,5 @@
 /** `start --watch` in the production shape, with a service whose version is in a file that it imports. */
-import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
@@ -58,10 +58,11 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-test("a private service's error is printed in full, and its caller does not get it", async () => {
+test("a private service's error is logged in full, and its caller does not get it", async () => {
   const { status, text } = await post(`${urls[0]}/wrong`, {}, patienceMs);
   expect([status, text]).toEqual([500, expect.not.stringContaining("expected string")]);
-  await expect.poll(start.output).toContain("expected string");
+  const log = join(folder, "data/logs/node1.log");
+  await expect.poll(() => readFileSync(log, "utf8")).toContain("expected string");
 });
 
 test("the last of several saves is served, and the data stay", async () => {
