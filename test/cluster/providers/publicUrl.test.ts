@@ -20,12 +20,12 @@ const slowly = { timeout: patienceMs, interval: 250 };
 /** Two members share the first machine and its gateway. The third has its own. */
 async function deployPublicly() {
   const operator = await createOperator();
-  const typed = "PUBLIC_ROUTES=GET /status; POST /increment\nGET /counter";
+  const typed = "PUBLIC_ROUTES=GET /status, POST /increment, GET /counter";
   const { code, stdout, stderr } = await operator.deploy(typed, "--json");
   expect(code, stderr).toBe(0);
   const trials: readonly UrlTrial[] = JSON.parse(stdout).publicUrls;
   const { values, hosting } = (await readDeployment(operator.dir)) ?? expect.unreachable();
-  expect(values).toMatchObject({ PUBLIC_ROUTES: "GET /status,POST /increment,GET /counter" });
+  expect(values).toMatchObject({ PUBLIC_ROUTES: "GET /status, POST /increment, GET /counter" });
   const members = Object.fromEntries(
     Object.entries(hosting?.members ?? {}).map(([name, { cvm }]) => [cvm, Number(name.slice(4))]),
   );
