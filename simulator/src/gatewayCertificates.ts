@@ -1,15 +1,16 @@
 /** The certificates with which a simulated gateway ends TLS. Their authority is random, and lasts as long as the process. */
+import "reflect-metadata";
 import { randomBytes } from "node:crypto";
 import { createSecureContext, type SecureContext } from "node:tls";
 import { p256 } from "@noble/curves/nist.js";
-import { p256Pem } from "./keys/p256.ts";
-import { issueCertificate } from "./pki/issue.ts";
-import type { Party } from "./pki/party.ts";
 import {
   ExtendedKeyUsage,
   ExtendedKeyUsageExtension,
   SubjectAlternativeNameExtension,
-} from "./x509.ts";
+} from "@peculiar/x509";
+import { p256Pem } from "./keys/p256.ts";
+import { issueCertificate } from "./pki/issue.ts";
+import type { Party } from "./pki/party.ts";
 
 export type GatewayAuthority = {
   readonly pem: string;

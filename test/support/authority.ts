@@ -1,11 +1,12 @@
 /** A certificate authority like those of operators, and certificates that it issues. */
+import "reflect-metadata";
 import { webcrypto } from "node:crypto";
 import {
   BasicConstraintsExtension,
   ExtendedKeyUsage,
   ExtendedKeyUsageExtension,
   X509CertificateGenerator,
-} from "../../simulator/src/x509.ts";
+} from "@peculiar/x509";
 
 const algorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
 const dayMs = 86_400_000;

@@ -1,7 +1,5 @@
 /** The two CA certificates above every leaf certificate: the key management service's root CA and the app's CA. */
-
-import type { AppKeys, Kms } from "../keys/kms.ts";
-import { type P256KeyPair, p256KeyPair } from "../keys/p256.ts";
+import "reflect-metadata";
 import {
   AuthorityKeyIdentifierExtension,
   BasicConstraintsExtension,
@@ -10,7 +8,9 @@ import {
   KeyUsagesExtension,
   SubjectKeyIdentifierExtension,
   X509CertificateGenerator,
-} from "../x509.ts";
+} from "@peculiar/x509";
+import type { AppKeys, Kms } from "../keys/kms.ts";
+import { type P256KeyPair, p256KeyPair } from "../keys/p256.ts";
 import { appIdExtension, usageExtension } from "./extensions.ts";
 
 export type AppAuthority = {

@@ -2,8 +2,9 @@
  * dstack's certificate extensions. None of them is critical. Each value is a DER OCTET STRING, nested in the OCTET
  * STRING that wraps every extension value.
  */
+import "reflect-metadata";
 import { concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
-import { Extension } from "../x509.ts";
+import { Extension } from "@peculiar/x509";
 import { octetString } from "./der.ts";
 
 const baseOid = "1.3.6.1.4.1.62397.1";

@@ -1,7 +1,7 @@
 /** End-entity certificates, as GetTlsKey and the legacy DeriveKey return them. */
+import "reflect-metadata";
 import { isIP } from "node:net";
 import { p256 } from "@noble/curves/nist.js";
-import { p256KeyPair, p256Pem } from "../keys/p256.ts";
 import {
   ExtendedKeyUsage,
   ExtendedKeyUsageExtension,
@@ -12,7 +12,8 @@ import {
   Name,
   SubjectAlternativeNameExtension,
   X509CertificateGenerator,
-} from "../x509.ts";
+} from "@peculiar/x509";
+import { p256KeyPair, p256Pem } from "../keys/p256.ts";
 import { type AppAuthority, certificateSignature, pemText } from "./authority.ts";
 import { appIdExtension, usageExtension } from "./extensions.ts";
 

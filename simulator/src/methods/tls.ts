@@ -1,6 +1,7 @@
 import { p256 } from "@noble/curves/nist.js";
 import { sha512 } from "@noble/hashes/sha2.js";
 import { concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
+import type { Extension } from "@peculiar/x509";
 import { appInfoExtension, attestationExtension } from "../certificate/extensions.ts";
 import { type Certificate, issueLeaf, type LeafRequest } from "../certificate/leaf.ts";
 import { createEvidence } from "../evidence.ts";
@@ -12,7 +13,6 @@ import { vmConfig } from "../measurement/osImage.ts";
 import { embeddedEvents, encodeAttestation } from "../quote/attestation.ts";
 import { reportDataBytes } from "../quote/layout.ts";
 import { RefusedRequest } from "../refusal.ts";
-import type { Extension } from "../x509.ts";
 import { unverifiedDeviceId } from "./information.ts";
 
 export type TlsKeyResponse = {

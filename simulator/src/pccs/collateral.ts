@@ -4,13 +4,14 @@
  * @see Intel SGX and TDX Provisioning Certification Service API, version 4. `rootcacrl` exists only in Intel's
  * reference PCCS.
  */
+import "reflect-metadata";
 import { bytesToHex } from "@noble/hashes/utils.js";
+import { PemConverter } from "@peculiar/x509";
 import type { CollateralFault } from "../faults.ts";
 import { fmspc } from "../pki/device.ts";
 import { fullValidityPeriod, issueCertificate, issueRevocationList } from "../pki/issue.ts";
 import type { Party } from "../pki/party.ts";
 import type { Pki } from "../pki/pki.ts";
-import { PemConverter } from "../x509.ts";
 import { enclaveIdentity, signedBody, tcbInfo, validityAt } from "./documents.ts";
 import { defaultModel, type IntelModel } from "./intelLevels.ts";
 

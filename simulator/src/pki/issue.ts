@@ -2,10 +2,8 @@
  * Certificates and revocation lists that have the same bytes on every machine: serial numbers and dates are fixed, and
  * signatures use the deterministic nonce of RFC 6979.
  */
+import "reflect-metadata";
 import { webcrypto } from "node:crypto";
-import { certificateSignature, pemText } from "../certificate/authority.ts";
-import { integer } from "../certificate/der.ts";
-import { p256KeyPair, p256Spki, signP256 } from "../keys/p256.ts";
 import {
   AuthorityKeyIdentifierExtension,
   BasicConstraintsExtension,
@@ -16,7 +14,10 @@ import {
   X509CertificateGenerator,
   X509CrlGenerator,
   X509CrlReason,
-} from "../x509.ts";
+} from "@peculiar/x509";
+import { certificateSignature, pemText } from "../certificate/authority.ts";
+import { integer } from "../certificate/der.ts";
+import { p256KeyPair, p256Spki, signP256 } from "../keys/p256.ts";
 import type { Party } from "./party.ts";
 
 export type IssuedCertificate = {

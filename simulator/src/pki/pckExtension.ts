@@ -3,9 +3,9 @@
  *
  * @see Intel SGX PCK Certificate and CRL Profile Specification, 1.3.5
  */
-
+import "reflect-metadata";
+import { Extension } from "@peculiar/x509";
 import { enumerated, integer, objectId, octetString, sequence } from "../certificate/der.ts";
-import { Extension } from "../x509.ts";
 import { cpuSvn, type Device, fmspc, pceId, pceSvn } from "./device.ts";
 
 const baseOid = "1.2.840.113741.1.13.1";

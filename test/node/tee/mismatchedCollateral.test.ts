@@ -1,5 +1,7 @@
 /** A PCCS, or somebody in between, that sends only signed data, but not the data that was requested. */
+import "reflect-metadata";
 import { createServer } from "node:http";
+import { Extension } from "@peculiar/x509";
 import { expect, test } from "vitest";
 import { createCollateralStore } from "../../../node/src/tee/collateral/collateralStore.ts";
 import { fetchCollateral } from "../../../node/src/tee/collateral/pccs.ts";
@@ -9,7 +11,6 @@ import { parseQuote } from "../../../node/src/tee/quote/quote.ts";
 import { signP256 } from "../../../simulator/src/keys/p256.ts";
 import { issueCertificate } from "../../../simulator/src/pki/issue.ts";
 import { authorities } from "../../../simulator/src/pki/party.ts";
-import { Extension } from "../../../simulator/src/x509.ts";
 import { catchFault } from "../../support/faults.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { patience, patienceMs } from "../../support/patience.ts";

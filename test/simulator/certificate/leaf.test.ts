@@ -1,9 +1,10 @@
 import { createHash, X509Certificate as NodeCertificate } from "node:crypto";
 import { connect, createServer } from "node:tls";
+import "reflect-metadata";
+import { X509Certificate } from "@peculiar/x509";
 import { describe, expect, test } from "vitest";
 import { encodeByteArrays } from "../../../simulator/src/certificate/extensions.ts";
 import { replayRegister, runtimeEvent } from "../../../simulator/src/measurement/register.ts";
-import { X509Certificate } from "../../../simulator/src/x509.ts";
 import { listenLocally } from "../../support/servers.ts";
 import { fetchQuoteStatus, startWithPccs } from "../pccs/support.ts";
 import { decodeAttestation } from "../quote/scale.ts";

@@ -1,10 +1,11 @@
 import { X509Certificate as NodeCertificate, verify } from "node:crypto";
+import "reflect-metadata";
+import { X509Certificate, X509Crl } from "@peculiar/x509";
 import { getCollateral } from "@phala/dcap-qvl";
 import { describe, expect, test } from "vitest";
 import type { CollateralFault } from "../../../simulator/src/faults.ts";
 import { validityAt } from "../../../simulator/src/pccs/documents.ts";
 import { isLoopback } from "../../../simulator/src/pccs/server.ts";
-import { X509Certificate, X509Crl } from "../../../simulator/src/x509.ts";
 import { freePort } from "../../support/processes.ts";
 import { startTestSimulator } from "../support.ts";
 import {
