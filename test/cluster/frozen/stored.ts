@@ -108,7 +108,7 @@ export async function readAccess(client: Client): Promise<Access> {
   return access;
 }
 
-/** Of the counter's response, only the value is stored data. */
+/** Only the value in the counter's response is stored data. */
 export async function readQueries(client: Client, routes: readonly string[]) {
   const responses: Record<string, unknown> = {};
   for (const route of routes) {
