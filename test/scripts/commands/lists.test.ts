@@ -54,3 +54,8 @@ test("a role is no list, and a near miss of private gets a warning", () => {
     captureWarnings(() => parseAppOptions(["bot", "--role", "private", "--role", "shop"])),
   ).toBe("");
 });
+
+test("a list in a node's variable keeps its blanks, because the compose hash depends on them", () => {
+  const { values } = parseDeployOptions(["--rpc", a, `RPC_URLS=${a}, ${b}`]);
+  expect(values).toEqual({ RPC_URLS: `${a}, ${b}` });
+});
