@@ -42,7 +42,7 @@ services:
       COLLATERAL_GRACE_MS: "259200000"
       TCB_POLICY: "UpToDate,SWHardeningNeeded"
       TCB_GRACE_MS: "1296000000"
-      APP_OS_MISMATCH: "report"
+      APP_OS_MISMATCH: "refuse"
       REATTEST_EVERY_MS: "300000"
       QUOTE_AGE_MS_MAX: "600000"
       HEARTBEAT_MS: "100"

@@ -325,10 +325,10 @@ export const variables = {
     threat: threats.weakAttestation,
   },
   APP_OS_MISMATCH: {
-    schema: oneOf(["report", "refuse"]).default("report"),
+    schema: oneOf(["refuse", "report"]).default("refuse"),
     group: "attestation",
     description:
-      "What happens to an app whose [measured OS](docs/security/attestation.md#an-apps-os) matches no member's. Set `refuse` only once `doctor` reports no such app.",
+      "What happens to an app whose [measured OS](docs/security/attestation.md#an-apps-os) matches no member's. With `report` it signs in, so a host that has an app's dstack key can read the app's private keys.",
     setBy: "operator",
     threat: threats.weakAttestation,
   },

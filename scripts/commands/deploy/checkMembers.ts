@@ -30,7 +30,7 @@ export async function checkMembers(
   const { options } = plan.run;
   add(findUnknownFiles(plan));
   if (outdated.some(({ name }) => !plan.newcomers.includes(name)))
-    add(await checkRollingUpgrade(plan.run.rpc, rollout.contract));
+    add(await checkRollingUpgrade(plan.run.rpc, rollout));
   add(await findEnvironmentProblems(rollout, existing));
   add(
     findSizeProblems(

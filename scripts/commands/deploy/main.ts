@@ -124,7 +124,10 @@ async function planByHand(run: Run): Promise<ChainPlan> {
   const plan = await planChain(run, { name: "by-hand" });
   const isNewFile = !plan.allowed.composeHashes.includes(plan.appCompose.hash);
   if (!plan.isDeployed || !isNewFile || run.recovery !== undefined) return plan;
-  const refusals = await checkRollingUpgrade(run.rpc, plan.deployment.contract);
+  const refusals = await checkRollingUpgrade(run.rpc, {
+    ...plan.deployment,
+    appCompose: plan.appCompose.text,
+  });
   return { ...plan, refusals: [...plan.refusals, ...refusals] };
 }
 

@@ -25,20 +25,30 @@ export async function checkAppOs(
   members: readonly NamedEndpoint[],
   timeoutMs: number,
 ): Promise<readonly Diagnosis[]> {
-  const checks = members.map(async ({ member: { endpoint } }) => {
-    const status = await createNodeClient(endpoint, timeoutMs).fetchJson(statusSchema, "/status");
-    // Another check reports a member that does not respond.
-    return status.kind === "none" ? [] : status.value.osMismatches.map(diagnose);
-  });
-  const diagnoses = (await Promise.all(checks)).flat();
+  const endpoints = members.map(({ member }) => member.endpoint);
+  const diagnoses = (await fetchOsMismatches(endpoints, timeoutMs)).map(diagnose);
   // An app signs in at several members.
   return [...new Map(diagnoses.map((each) => [each.found, each])).values()];
+}
+
+/** A member that does not respond is left out. Other checks report it. */
+export async function fetchOsMismatches(
+  endpoints: readonly string[],
+  timeoutMs: number,
+): Promise<readonly OsMismatch[]> {
+  const lists = endpoints.map(async (endpoint) => {
+    const status = await createNodeClient(endpoint, timeoutMs).fetchJson(statusSchema, "/status");
+    return status.kind === "none" ? [] : status.value.osMismatches;
+  });
+  return (await Promise.all(lists)).flat();
 }
 
 function diagnose(mismatch: OsMismatch): Diagnosis {
   const { appId, deviceId, isRefused } = mismatch;
   const outcome = isRefused ? "was refused, because" : "has signed in, although";
   const found = `the app ${appId} on the device ${deviceId} ${outcome} ${describeOsMismatch(mismatch)}`;
-  const report = isRefused ? failure : doubtful;
-  return report("apps' OS", printable(found), adviseOnOsMismatch(mismatch));
+  const advice = adviseOnOsMismatch(mismatch);
+  if (isRefused) return failure("apps' OS", printable(found), advice);
+  const remedy = `${advice}. Unless you know that this OS was genuine, replace the secrets that the app can read`;
+  return doubtful("apps' OS", printable(found), remedy);
 }

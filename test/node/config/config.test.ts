@@ -27,7 +27,7 @@ test("only the required variables are needed, and the others have defaults", () 
     pccsUrl: "https://pccs.phala.network",
     pccsCertificate: null,
     osMeasurements: undefined,
-    refusesAppOsMismatch: false,
+    refusesAppOsMismatch: true,
     reattestEveryMs: 300_000,
     collateralGraceMs: 259_200_000,
     tcbGraceMs: 1_296_000_000,

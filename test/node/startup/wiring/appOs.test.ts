@@ -20,13 +20,13 @@ const grant = { user: toAnyVersionUser(appId), role: "private" };
 const secret = toPut(`${findAppPrefix(grant.user)}secret`, "s");
 const { osImageHash } = simulator.measurements;
 const forgedOs = ["--os-image", "forged", "--os-image-hash", osImageHash];
-const reporting = {
+const refusing = {
   TLS: "attested",
   HEARTBEAT_MS: "200",
   CHAIN_POLL_MS: "200",
   ROOT_PASSWORD: await hashPassword("secret"),
 };
-const refusing = { ...reporting, APP_OS_MISMATCH: "refuse" };
+const reporting = { ...refusing, APP_OS_MISMATCH: "report" };
 const otherQemu = ["--mrtd", "09".repeat(48)];
 const nextImage = ["--os-image", "next"];
 
@@ -65,7 +65,7 @@ function runDoctor({ config }: TestNode) {
   return checkAppOs([{ name: "node1", member: config }], patienceMs);
 }
 
-test("by default, a forged OS reads the app's private keys, and is reported for an hour", async () => {
+test("APP_OS_MISMATCH: with report, a forged OS reads the app's private keys, and is reported for an hour", async () => {
   const { serve, stepClock } = createPinnedBed();
   const node = await serve(reporting);
   const app = await bootApp();
@@ -81,14 +81,18 @@ test("by default, a forged OS reads the app's private keys, and is reported for 
   expect(text).toContain('os_mismatched_apps{result="different"} 1');
   expect(text).toContain('os_mismatched_apps{result="unknown"} 1');
   expect(await runDoctor(node)).toMatchObject([
-    { result: "doubtful", found: expect.stringMatching(`${appId}.*MRTD or RTMR1 or RTMR2`) },
+    {
+      result: "doubtful",
+      found: expect.stringMatching(`${appId}.*MRTD or RTMR1 or RTMR2`),
+      remedy: expect.stringContaining("replace the secrets"),
+    },
     { result: "doubtful", found: expect.stringContaining("no member is known to have run") },
   ]);
   stepClock(3_600_001);
   expect(await node.status()).not.toHaveProperty("osMismatches");
 });
 
-test("APP_OS_MISMATCH: a forged OS is refused under every kind of name, and whatever image it claims", async () => {
+test("by default, a forged OS is refused under every kind of name, and whatever image it claims", async () => {
   const { chain, serve } = createPinnedBed();
   const exactId = "a2".repeat(20);
   const exact = await bootApp(...forgedOs, "--app-id", exactId);

@@ -56,7 +56,7 @@ async function startChain() {
   return { anvil, membership, contract, workload, app: await deployAppContract(anvil) };
 }
 
-async function startCluster() {
+async function startCluster(variables: Readonly<Record<string, string>> = {}) {
   const chain = await startChain();
   const { anvil, contract, app } = chain;
   const proxy = await startRpcProxy(anvil.url);
@@ -73,6 +73,7 @@ async function startCluster() {
       CONFIRMATIONS: "1",
       TLS: "attested",
       ROOT_PASSWORD: rootPassword,
+      ...variables,
     },
     { adapters: { openChain } },
   );
@@ -289,7 +290,8 @@ test("a running app moves between an exact grant and a grant by id, and keeps it
 });
 
 test("a sidecar's first message has one command that clears all obstacles, and a failing renewal is explained", async () => {
-  const cluster = await startCluster();
+  // No member has run the app's image.
+  const cluster = await startCluster({ APP_OS_MISMATCH: "report" });
   const { app, workload, release, proxy } = cluster;
   const version = await release("first", otherMachine);
   const { reports, post } = startSidecar(cluster, version.agent, 0);

@@ -1,4 +1,4 @@
-/** `deploy` begins no rolling upgrade while a member runs a release before 0.7.0. */
+/** `deploy` begins no rolling upgrade while a member runs a release before 0.7.0, or if it would lock an app out. */
 import { expect, test } from "vitest";
 import { useDeployBed } from "./bed/deployBed.ts";
 import { resetWithHolders } from "./bed/holders.ts";
@@ -70,4 +70,42 @@ test("a single old member is upgraded, because it has no peers", async () => {
   setVersion("0.6.0", "node1");
   const [run] = await bed.deployFully(upgrade);
   expect(run?.stdout).toContain("node1 restarts");
+});
+
+const appId = "a1".repeat(20);
+
+function reportApp(isRefused: boolean): void {
+  const place = { instanceId: "", deviceId: "", osImageHash: null };
+  bed.world.osMismatches.push({
+    appId,
+    ...place,
+    result: "different",
+    registers: ["MRTD"],
+    isRefused,
+  });
+}
+
+test("an upgrade that would lock out an app is refused, until APP_OS_MISMATCH is set", async () => {
+  await bed.reset();
+  reportApp(false);
+  const { stderr } = await bed.expectRefusal(upgrade, "run the app on a member's machine");
+  expect(stderr.match(new RegExp(`would lock out the app ${appId}`, "g"))).toHaveLength(1);
+  const files = ["--dir", bed.dir, "--record", bed.record];
+  const byHand = await bed.run([
+    "deploy",
+    ...files,
+    "--unlocked",
+    bed.operator,
+    "--yes",
+    ...upgrade,
+  ]);
+  expect(byHand).toMatchObject({ code: 1, changeCount: 0, stderr: expect.stringContaining(appId) });
+  await bed.deployFully([...upgrade, "APP_OS_MISMATCH=refuse"]);
+});
+
+test("an app that the members refuse already stops no upgrade", async () => {
+  await bed.reset();
+  reportApp(true);
+  const [run] = await bed.deployFully(upgrade);
+  expect(run?.stdout.match(/is healthy again/g)).toHaveLength(3);
 });

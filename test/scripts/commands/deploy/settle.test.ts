@@ -147,8 +147,8 @@ test.for([
 );
 
 test("APP_OS_MISMATCH goes into the measured file, where no host can change it", async () => {
-  const [dir] = await createInterruptedDeployment("APP_OS_MISMATCH=refuse");
+  const [dir] = await createInterruptedDeployment("APP_OS_MISMATCH=report");
   const { text } = (await resolveDeployment(dir, payer)).appCompose;
-  expect(text).toMatch(/APP_OS_MISMATCH\W+refuse/);
+  expect(text).toMatch(/APP_OS_MISMATCH\W+report/);
   expect(JSON.parse(text).allowed_envs).not.toContain("APP_OS_MISMATCH");
 });

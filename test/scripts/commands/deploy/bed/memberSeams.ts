@@ -112,6 +112,7 @@ function respond(model: Model, cvm: ModelCvm, path: string): readonly [number, o
     node: { wallet: identity.wallet, bootKey: node?.bootKey, appEpoch: 0, version },
     role: listJoined(model).includes(cvm) ? role : "starting",
     chain: { ageMs: 0 },
+    osMismatches: world.osMismatches,
     ...(node !== null && node.crashCount > 0 && { lastExit: exit }),
     ...(number > 0 && { recovery: { number, isComplete: number === world.restoredRecovery } }),
   };

@@ -1,6 +1,8 @@
 /** All that the bed knows besides the chain and the folder: the cloud's conditions, its CVMs, and what has happened. */
+
 import { createHash, randomUUID } from "node:crypto";
 import type { KeyProof } from "../../../../../node/src/runtime/attestation.ts";
+import type { OsMismatch } from "../../../../../node/src/runtime/report/osMismatch.ts";
 import { formatKeyPurpose, proveKey } from "../../../../../node/src/tee/keyProof.ts";
 import { createWallet } from "../../../../../node/src/tee/own/wallet.ts";
 import type {
@@ -67,6 +69,8 @@ export type World = {
   readonly hiddenMembers: Set<string>;
   /** By boot key, the versions of nodes that do not run this release. */
   readonly oldVersions: Map<string, string>;
+  /** The apps on another OS that all members report. */
+  readonly osMismatches: OsMismatch[];
 };
 
 export function createWorld(machineCount: number): World {
@@ -82,6 +86,7 @@ export function createWorld(machineCount: number): World {
     badRelease: null,
     hiddenMembers: new Set(),
     oldVersions: new Map(),
+    osMismatches: [],
   };
 }
 

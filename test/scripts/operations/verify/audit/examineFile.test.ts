@@ -232,9 +232,9 @@ test("the grace period for the chain is a fact of the file, and three days are n
 
 test("the settings say whether the measured file refuses an app on another OS", async () => {
   const examine = async (values: ClusterValues) => examineFile(await render(values), record);
-  expect(await examine({})).toHaveProperty("settings.refusesAppOsMismatch", false);
-  const facts = await examine({ APP_OS_MISMATCH: "refuse" });
-  expect(facts).toHaveProperty("settings.refusesAppOsMismatch", true);
+  expect(await examine({})).toHaveProperty("settings.refusesAppOsMismatch", true);
+  const facts = await examine({ APP_OS_MISMATCH: "report" });
+  expect(facts).toHaveProperty("settings.refusesAppOsMismatch", false);
 });
 
 test("a damaged record of releases leaves the release unknown, and the settings are still read", async () => {
