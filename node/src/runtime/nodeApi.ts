@@ -10,7 +10,7 @@ import type { Lookup } from "../stateMachine/etcd/rights.ts";
 import type { Usage } from "../stateMachine/quota.ts";
 import type { Request } from "../stateMachine/request.ts";
 import type { Shares } from "../stateMachine/shares.ts";
-import type { Bytes } from "../store/bytes.ts";
+import type { Bytes, Interval } from "../store/bytes.ts";
 import type { Listing } from "../store/snapshot.ts";
 import type { Moment, Store } from "../store/store.ts";
 import type { SpaceName } from "../store/writes.ts";
@@ -345,8 +345,8 @@ export type CommandResult = {
   readonly result: string;
 };
 
-/** Whether the caller may read a client's key, or know that a system key exists. */
-export type MayRead = (key: Bytes, space?: SpaceName) => boolean;
+/** Whether the caller may read these keys of clients, or know the names of these internal keys. */
+export type MayRead = (keys: Interval & { readonly space: SpaceName }) => boolean;
 
 /** The identifiers and the term that go into the header of etcd's responses. */
 export type NodePosition = {
@@ -401,10 +401,14 @@ export type NodeApi = {
   live(): LiveReport;
   /** Another member's `live`; null if it sends none. */
   peerReport(wallet: string): Promise<LiveReport | null>;
-  /** @param mayRead values of other keys are left out */
+  /** @param mayRead the names and values of other keys are left out */
   log(from: number, limit: number, mayRead: MayRead): LogPage;
-  /** @param index 1 or greater. For an entry that reveals leases, the caller must be allowed to see them. */
-  receipt(index: number, mayRead: MayRead): Promise<Receipt>;
+  /**
+   * @param index 1 or greater
+   * @param mayRead the values of other keys are left out
+   * @param mayName the receipt is refused if the entry names other keys
+   */
+  receipt(index: number, mayRead: MayRead, mayName: MayRead): Promise<Receipt>;
   /** Proves what a client's key holds now, or held a little later. May wait for the next checkpoint. */
   proof(key: Bytes): Promise<SignedStateProof>;
   health(): Health;

@@ -2,7 +2,7 @@
  * The names of private keys (docs/reference/private-state.md). They share the clients' keyspace, so they have revisions, leases and
  * watches like any other key. Whether a key is private follows from its name alone, so no setting can make it public.
  */
-import { type Bytes, hasPrefix, prefixInterval, toBytes } from "./bytes.ts";
+import { type Bytes, hasPrefix, noBytes, prefixInterval, toBytes } from "./bytes.ts";
 
 /** No service can have the name `.private`. */
 export const privatePrefix = toBytes("dstack-cluster/.private/");
@@ -32,11 +32,14 @@ const embeddingPrefixes = [
   ["service/charge/data/", "service/charge/data/".length],
 ] as const;
 
+/** The client's key in which an internal key ends; null if there is none. */
+export function findEmbeddedKey(key: Bytes): Bytes | null {
+  const [, position] = embeddingPrefixes.find(([prefix]) => key.startsWith(prefix)) ?? [];
+  return position === undefined ? null : toBytes(key.slice(position));
+}
+
 /** Whether a key's name must stay secret, because it is a private key, or an internal key that describes one. */
 export function isPrivateRecord(space: "data" | "system", key: Bytes): boolean {
   if (space === "data") return isPrivateKey(key);
-  if (key.startsWith(privateRecordPrefix)) return true;
-  return embeddingPrefixes.some(
-    ([prefix, position]) => key.startsWith(prefix) && key.startsWith(privatePrefix, position),
-  );
+  return key.startsWith(privateRecordPrefix) || isPrivateKey(findEmbeddedKey(key) ?? noBytes);
 }

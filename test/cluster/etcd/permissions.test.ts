@@ -122,14 +122,14 @@ test("lease renewal and the member list work without a valid token", async () =>
   }
 });
 
-test("neither the log nor a receipt reveals a value to a user who may not read it", async () => {
+test("neither the log nor a receipt reveals a key or its value to a user who may not read it", async () => {
   const get = async (path: string, token = "") => {
     const response = await fetch(`${urlAt(1)}${path}`, { headers: { authorization: token } });
     return { status: response.status, text: await response.text() };
   };
   const root = await authenticate("root", "of the store", 1);
   const log = (token?: string) => get("/log?from=1&limit=1000", token);
-  expect((await log()).text).toContain("secrets/db");
+  expect((await log()).text).not.toContain("secrets/db");
   expect((await log()).text).not.toContain(secret);
   expect((await log(await authenticate("ada", "lovelace", 1))).text).not.toContain(secret);
   expect((await log(root)).text).toContain(secret);
@@ -141,9 +141,9 @@ test("neither the log nor a receipt reveals a value to a user who may not read i
   ).entries;
   const written = entries.find(({ content }) => JSON.stringify(content).includes("secrets/db"));
   const receipt = (token?: string) => get(`/receipts/${written?.index}`, token);
-  await expect.poll(async () => (await receipt()).status).toBe(200);
+  await expect.poll(async () => (await receipt(root)).status).toBe(200);
   const hex = Buffer.from(secret).toString("hex");
-  expect((await receipt()).text).not.toContain(hex);
+  expect((await receipt()).status).toBe(401);
   expect((await receipt(root)).text).toContain(hex);
 
   // The author of a request is visible only to those who may see the value.

@@ -46,19 +46,19 @@ test("encoded writes decode to the same writes", async () => {
 });
 
 test("concealed writes decode to the original ones, in shared blocks and in buffers of their own", async () => {
-  const privatePut = fc.tuple(bytes, fc.constantFrom(1, 300, 3_000)).map(
-    ([name, repeats]): Write => ({
+  const hiddenPut = fc.tuple(bytes, fc.constantFrom(1, 300, 3_000), fc.boolean()).map(
+    ([name, repeats, isPrivate]): Write => ({
       kind: "put",
-      space: "data",
-      key: toBytes(privatePrefix + name),
+      space: isPrivate ? "data" : "system",
+      key: toBytes((isPrivate ? privatePrefix : "idempotency/key/") + name),
       value: toBytes(name.repeat(repeats)),
       lease: toBytes(""),
       salt: makeSalt(),
     }),
   );
   await fc.assert(
-    fc.property(fc.array(fc.oneof(write, privatePut)), (writes) => {
-      const concealed = concealWrites(writes, { sha256: sha256Bytes, makeSalt });
+    fc.property(fc.array(fc.oneof(write, hiddenPut)), (writes) => {
+      const concealed = concealWrites(writes, { sha256: sha256Bytes, makeSalt }, () => true);
       expect(decodeWrites(encodeWrites(concealed, sha256Bytes), sha256Bytes)).toMatchObject(writes);
     }),
   );

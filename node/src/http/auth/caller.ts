@@ -7,7 +7,8 @@ import type { Consistency, MayRead, NodeApi } from "../../runtime/nodeApi.ts";
 import { codes, EtcdError, findStatusCode, isDenial } from "../../stateMachine/etcd/errors.ts";
 import { leasePrefix } from "../../stateMachine/etcd/leases.ts";
 import { isWallet, type Rights, resolveRights } from "../../stateMachine/etcd/rights.ts";
-import { singleKey } from "../../store/bytes.ts";
+import { type Interval, keyAfter, singleKey } from "../../store/bytes.ts";
+import { findEmbeddedKey } from "../../store/privateKeys.ts";
 import { isAnonymous } from "../credentials/certificate.ts";
 import { identify, isPasswordToken, type RequestCredentials } from "../etcd/tokens.ts";
 import { RequestError } from "../message/problem.ts";
@@ -82,13 +83,19 @@ export async function readCallerRights(
 }
 
 export function createReadFilter({ requireRead, requireUser, requireRoot }: Rights): MayRead {
-  return (key, space = "data") => {
+  function requireName({ from, to }: Interval): void {
+    const embedded = findEmbeddedKey(from);
+    if (embedded !== null && to === keyAfter(from)) requireRead(singleKey(embedded));
+    // As in etcd, users may list leases. Anonymous callers may not, because they could keep them alive without a
+    // login.
+    else if (embedded === null && from.startsWith(leasePrefix)) requireUser();
+    else requireRoot();
+  }
+
+  return (keys) => {
     try {
-      if (space === "data") requireRead(singleKey(key));
-      // As in etcd, users may list leases. Anonymous callers may not, because they could keep them alive without a
-      // login.
-      else if (key.startsWith(leasePrefix)) requireUser();
-      else requireRoot();
+      if (keys.space === "data") requireRead(keys);
+      else requireName(keys);
       return true;
     } catch (error) {
       if (error instanceof EtcdError) return false;

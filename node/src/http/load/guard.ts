@@ -87,7 +87,7 @@ export function guardService(service: NodeApi, limits: ConcurrencyBounds = callL
         consistency === "linearizable"
           ? runLimited(reads, () => service.query(consistency, query))
           : service.query(consistency, query),
-      receipt: (index, mayRead) => runLimited(reads, () => service.receipt(index, mayRead)),
+      receipt: (...request) => runLimited(reads, () => service.receipt(...request)),
       proof: (key) => runLimited(proofs, () => service.proof(key)),
     },
   };

@@ -3,11 +3,11 @@ import type { Context } from "hono";
 import { quoted } from "../../errors.ts";
 import { listKeysWithOption } from "../../framework/command.ts";
 import { CallError, overloaded } from "../../runtime/calls/calls.ts";
-import type { Consistency, LogPage, LogRecord } from "../../runtime/nodeApi.ts";
+import type { Consistency, LogPage, LogRecord, MayRead } from "../../runtime/nodeApi.ts";
 import { toProofJson } from "../../runtime/proofs/proof.ts";
 import { rangeBytesMax } from "../../stateMachine/limits.ts";
-import { type Bytes, isWithin } from "../../store/bytes.ts";
-import { isPrivateKey } from "../../store/privateKeys.ts";
+import { type Bytes, isWithin, keyAfter, singleKey } from "../../store/bytes.ts";
+import { findEmbeddedKey, isPrivateKey } from "../../store/privateKeys.ts";
 import type { Steps } from "../../store/steps.ts";
 import { createDenialHandler, createReadFilter, readCallerRights } from "../auth/caller.ts";
 import { getClientNetwork } from "../clientAddress.ts";
@@ -73,12 +73,21 @@ function* logSteps(read: () => LogPage, onEntry?: (entry: LogRecord) => void): S
   return { ...response, body: `{"entries":[${texts.join(",")}],${response.body.slice(1)}` };
 }
 
-export async function receipt({ service }: AppOptions, context: Context): Promise<HttpResponse> {
+export async function receipt(
+  { service, services }: RouteDependencies,
+  context: Context,
+): Promise<HttpResponse> {
   const index = parseLogIndex("index", context.req.param("index") ?? "");
   const credentials = getCredentials(context);
   const mayRead = createReadFilter(await readCallerRights(service, credentials));
+  const provable = listKeysWithOption("provable", services);
+  const mayName: MayRead = (keys) => {
+    const key = keys.space === "data" ? keys.from : findEmbeddedKey(keys.from);
+    const isOneKey = key !== null && keys.to === keyAfter(keys.from);
+    return (isOneKey && provable.some((each) => isWithin(key, each))) || mayRead(keys);
+  };
   return jsonResponse(
-    await service.receipt(index, mayRead).catch(createDenialHandler(credentials)),
+    await service.receipt(index, mayRead, mayName).catch(createDenialHandler(credentials)),
   );
 }
 
@@ -108,7 +117,7 @@ async function requireReadable(
   consistency: Consistency = "local",
 ): Promise<void> {
   const rights = await readCallerRights(service, getCredentials(context), consistency);
-  if (createReadFilter(rights)(key)) return;
+  if (createReadFilter(rights)({ ...singleKey(key), space: "data" })) return;
   const reason = `permission denied: ${quoted(Buffer.from(key, "latin1").toString())}`;
   createDenialHandler(getCredentials(context))(
     new CallError({ code: "command.denied", reason }, reason),

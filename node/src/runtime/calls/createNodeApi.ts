@@ -137,13 +137,13 @@ export function createNodeApi(options: NodeApiOptions): NodeApi {
       const request = { from: from - shift, limit, mayRead };
       return shiftLogPage(replicated.readLogPage(runner.replica(), request), shift);
     },
-    async receipt(index, mayRead) {
+    async receipt(index, mayRead, mayName) {
       await waitForOwnWrites();
       const { receipts, replicated } = requireCaughtUp(nodeState);
       // After a restore, a service may have responded with its own `index`, which is far above the log's.
       const offset = replicated.read((_store, _moment, lookup) => readIndexOffset(lookup));
       const isShifted = index > Math.max(offset, replicated.appliedIndex());
-      return await receipts.get(isShifted ? index - offset : index, mayRead);
+      return await receipts.get(isShifted ? index - offset : index, mayRead, mayName);
     },
     async proof(key) {
       // The proof must include keys that were written on other members before this call.

@@ -1,11 +1,12 @@
 /** Describes the writes of a command in the log as JSON, for people and programs. */
 import { leasePrefix } from "../../stateMachine/etcd/leases.ts";
-import type { Bytes } from "../../store/bytes.ts";
+import { type Bytes, singleKey } from "../../store/bytes.ts";
 import {
   decodeOpenWrites,
-  isConcealed,
+  findNamedKeys,
   isSealed,
   type OpenWrite,
+  privateWrapper,
   readSealedValues,
   type SpaceName,
 } from "../../store/writes.ts";
@@ -28,9 +29,7 @@ export function describePayload(payload: Uint8Array, mayRead: MayRead): unknown 
       if (value !== undefined && mayKnowAuthor(writes, mayRead))
         author = { author: formatBytes(value) };
     } else if (write.kind !== "response") {
-      const valueFields =
-        write.kind === "put" && mayRead(write.key) ? describeValue(write.space, value) : {};
-      described.push({ ...describeWrite(write, mayRead), ...valueFields });
+      described.push(describeWrite(write, value, mayRead));
     }
   }
   return { writes: described, ...author };
@@ -41,43 +40,40 @@ export function describePayload(payload: Uint8Array, mayRead: MayRead): unknown 
  * private writes.
  */
 export function mayKnowAuthor(writes: readonly OpenWrite[], mayRead: MayRead): boolean {
-  if (writes.some(isConcealed)) return false;
-  const changed = writes.flatMap((write) => {
-    if (write.kind === "put") return { key: write.key, space: write.space };
-    return write.kind === "delete" ? { key: write.from, space: write.space } : [];
-  });
+  const changed = writes.flatMap((write) => findNamedKeys(write) ?? []);
+  if (changed.some(({ from, space }) => space === "system" && from === privateWrapper))
+    return false;
   const data = changed.filter(({ space }) => space === "data");
-  if (data.length > 0) return data.some(({ key }) => mayRead(key));
+  if (data.length > 0) return data.some(mayRead);
   // Any user may list the leases, but may not see who owns them.
-  return changed.some(({ key, space }) => !key.startsWith(leasePrefix) && mayRead(key, space));
+  return changed.some((keys) => !keys.from.startsWith(leasePrefix) && mayRead(keys));
 }
 
 function describeWrite(
   write: Exclude<OpenWrite, { kind: "author" | "response" }>,
+  value: Bytes | undefined,
   mayRead: MayRead,
 ): object {
-  switch (write.kind) {
-    case "put": {
-      const { key, space } = write;
-      const lease = write.lease === "" || !mayRead(key, space) ? {} : { lease: toHex(write.lease) };
-      return { put: formatKey(key, space, mayRead), ...describeSpace(space), ...lease };
-    }
-    case "delete": {
-      const { from, space } = write;
-      const to = write.to === null ? null : formatKey(write.to, space, mayRead);
-      return { delete: formatKey(from, space, mayRead), to, ...describeSpace(space) };
-    }
-    case "compact":
-      return { compact: write.revision };
-    default:
-      return write satisfies never;
+  if (write.kind === "compact") return { compact: write.revision };
+  const { space } = write;
+  if (write.kind === "delete") {
+    const format = mayRead(write) ? formatBytes : (key: Bytes) => hideKey(key, space);
+    const to = write.to === null ? null : format(write.to);
+    return { delete: format(write.from), to, ...describeSpace(space) };
   }
+  if (!mayRead({ ...singleKey(write.key), space }))
+    return { put: hideKey(write.key, space), ...describeSpace(space) };
+  return {
+    put: formatBytes(write.key),
+    ...describeSpace(space),
+    ...(write.lease !== "" && { lease: toHex(write.lease) }),
+    ...describeValue(space, value),
+  };
 }
 
-/** The names of the cluster's own keys reveal leases, users and idempotency keys, so they are shortened. */
-function formatKey(key: Bytes, space: SpaceName, mayRead: MayRead): string {
-  if (space === "data" || mayRead(key, space)) return formatBytes(key);
-  return `${key.slice(0, key.indexOf("/") + 1)}…`;
+/** Users choose the whole name of a client's key. The first part of an internal key is only its kind. */
+function hideKey(key: Bytes, space: SpaceName): string {
+  return space === "data" ? "…" : `${key.slice(0, key.indexOf("/") + 1)}…`;
 }
 
 /** Most keys are in the clients' key space, `data`, so that space is not named. */

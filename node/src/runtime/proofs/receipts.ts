@@ -12,8 +12,15 @@ import type { Hash } from "../../consensus/state/ids.ts";
 import { entryAt, type Log, positionAt } from "../../consensus/state/log.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
 import { ClusterError } from "../../errors.ts";
-import { leasePrefix } from "../../stateMachine/etcd/leases.ts";
-import { decodeOpenWrites, isWriteSet, type OpenWrite, withoutValues } from "../../store/writes.ts";
+import { singleKey } from "../../store/bytes.ts";
+import {
+  decodeOpenWrites,
+  findNamedKeys,
+  isConcealed,
+  isWriteSet,
+  type OpenWrite,
+  withoutValues,
+} from "../../store/writes.ts";
 import { CallError } from "../calls/calls.ts";
 import { mayKnowAuthor } from "../calls/describe.ts";
 import type { MayRead } from "../nodeApi.ts";
@@ -34,14 +41,14 @@ export class ReceiptError extends ClusterError<ReceiptFault> {}
 
 export type Receipts = {
   /** @throws ReceiptError; CallError command.denied */
-  get(index: number, mayRead?: MayRead): Promise<Receipt>;
+  get(index: number, mayRead?: MayRead, mayName?: MayRead): Promise<Receipt>;
 };
 
 export function createReceipts(replica: () => Replica, certificates: Certificates): Receipts {
   const cache = createSubtreeCache();
 
   return {
-    async get(index, mayRead = () => true) {
+    async get(index, mayRead = () => true, mayName = mayRead) {
       requireRetained(replica().log, index);
       const certificate = await certificates.newest();
       const { log, frontiers, setup } = replica();
@@ -50,7 +57,7 @@ export function createReceipts(replica: () => Replica, certificates: Certificate
       if (certificate === null || entry === null || index > certificate.checkpoint.index) {
         throw notCertifiedError(index, certificate?.checkpoint.index ?? 0);
       }
-      requireLeaseAccess(entry, mayRead);
+      requireKnownNames(entry, mayName);
       const { checkpoint } = certificate;
       const path = buildMerklePath({ log, frontiers, setup }, entry, checkpoint, cache);
       return {
@@ -67,21 +74,18 @@ export function createReceipts(replica: () => Replica, certificates: Certificate
 }
 
 /**
- * Writes to leases are part of the hashed bytes, so they cannot be left out.
+ * The names of keys are part of the hashed bytes, so they cannot be left out.
  * @throws CallError command.denied
  */
-function requireLeaseAccess({ index, body }: Entry, mayRead: MayRead): void {
-  if (body.kind !== "command" || mayRead(leasePrefix, "system")) return;
-  if (!(decodeOpenWrites(body.payload) ?? []).some(revealsLease)) return;
-  const reason = `permission denied: entry ${index} reveals leases, which only users may see`;
+function requireKnownNames({ index, body }: Entry, mayName: MayRead): void {
+  if (body.kind !== "command") return;
+  const isKnown = (write: OpenWrite): boolean => {
+    const keys = findNamedKeys(write);
+    return keys === null || isConcealed(write) || mayName(keys);
+  };
+  if ((decodeOpenWrites(body.payload) ?? []).every(isKnown)) return;
+  const reason = `permission denied: a receipt needs the permission to read every key of entry ${index}`;
   throw new CallError({ code: "command.denied", reason }, reason);
-}
-
-function revealsLease(write: OpenWrite): boolean {
-  if (write.kind !== "put" && write.kind !== "delete") return false;
-  const key = write.kind === "put" ? write.key : write.from;
-  const hasLease = write.kind === "put" && write.lease !== "";
-  return hasLease || (write.space === "system" && key.startsWith(leasePrefix));
 }
 
 /**
@@ -94,7 +98,7 @@ function redactEntry({ body, bytes }: Entry, mayRead: MayRead): Uint8Array {
   const writes = decodeOpenWrites(body.payload) ?? [];
   const mayShow = (write: OpenWrite): boolean =>
     write.kind === "put"
-      ? write.space === "data" && mayRead(write.key)
+      ? write.space === "data" && mayRead({ ...singleKey(write.key), space: "data" })
       : write.kind === "author" && mayKnowAuthor(writes, mayRead);
   return Buffer.concat([head, withoutValues(body.payload, mayShow)]);
 }

@@ -20,7 +20,7 @@ test("a write's author is shown only to callers who may read the key", () => {
     [...writes, { kind: "author", value: toBytes("ada"), salt }],
     sha256Bytes,
   );
-  expect(describePayload(written, (key) => key === "lock")).toMatchObject({ author: "ada" });
+  expect(describePayload(written, ({ from }) => from === "lock")).toMatchObject({ author: "ada" });
   expect(describePayload(written, () => false)).not.toHaveProperty("author");
 });
 
@@ -32,7 +32,7 @@ test("the response to a forwarded write is shown to nobody", () => {
 
 test("permission to list leases does not reveal their owners", () => {
   const author = { kind: "author", value: toBytes("ada"), salt } as const;
-  const mayList = (_key: string, space = "data") => space === "system";
+  const mayList = ({ space }: { space: string }) => space === "system";
   for (const subset of [writes, writes.slice(1)]) {
     const written = encodeWrites([...subset, author], sha256Bytes);
     expect(describePayload(written, mayList)).not.toHaveProperty("author");
@@ -42,9 +42,9 @@ test("permission to list leases does not reveal their owners", () => {
   expect(describePayload(added, mayList)).toMatchObject({ author: "ada" });
 });
 
-test("a lease id is shown only to callers who may read its key", () => {
+test("a key and its lease are shown only to callers who may read the key", () => {
   expect(describePayload(payload, () => false)).toEqual({
-    writes: [{ put: "lock" }, { put: "lease/…", space: "system" }],
+    writes: [{ put: "…" }, { put: "lease/…", space: "system" }],
   });
   expect(describePayload(payload, () => true)).toEqual({
     writes: [

@@ -282,7 +282,7 @@ test("a certified root that does not match the log throws instead of giving a re
   await expect(node.of(3)).rejects.toThrow(/a quorum signed the root/);
 });
 
-test("an entry that reveals a lease is shown only to callers who may list leases", async () => {
+test("the receipt of a command needs the permission to read its keys", async () => {
   const put = { kind: "put", space: "data", salt: makeSalt(), value: toBytes("1") } as const;
   const lock = { ...put, key: toBytes("lock"), lease: toBytes("\0\0\0\0\0\0\0\x07") };
   const payload = encodeWrites([lock], sha256Bytes);
@@ -290,7 +290,7 @@ test("an entry that reveals a lease is shown only to callers who may list leases
   const certificate = await signCertificate([0, 2], createCheckpoint(log, 4));
   const { of } = createNode(createTestReplica({ entries: log, certificate, roster }));
   expect(await catchFault(of(2, () => false))).toMatchObject({ code: "command.denied" });
-  expect(await of(2, (_key, space) => space === "system")).toMatchObject({ index: 2 });
+  expect(await of(2, ({ from }) => from === "lock")).toMatchObject({ index: 2 });
   expect(await of(3, () => false)).toMatchObject({ index: 3 });
 });
 

@@ -32,7 +32,7 @@ const inspections: Readonly<Record<string, Action<unknown>["run"]>> = {
     const { firstIndex, lastIndex } = call.service.log(1, 1, mayRead);
     const drawIndex = () => random().integer(Math.min(firstIndex, lastIndex), lastIndex);
     return Promise.allSettled(
-      Array.from({ length: 5 }, () => call.service.receipt(drawIndex(), mayRead)),
+      Array.from({ length: 5 }, () => call.service.receipt(drawIndex(), mayRead, mayRead)),
     );
   },
   async "a range"(call) {
