@@ -40,8 +40,8 @@ const reportSchema = z.looseObject({
 const dropSchema = z.looseObject({ freedBytes: z.number(), keptEffects: z.number() });
 
 const notes = `
-A drop cannot be undone, and the owner's code does not learn of it. For an app, or a service with private or guarded
-tables, it needs a permit on the chain: see permit-drop.
+A drop cannot be undone, and the owner's code does not learn of it. It needs a permit on the chain: see permit-drop.
+With permissions off, only private data needs one.
 
 With permissions on, pass \`--user root\` and set ETCDCTL_PASSWORD, or pass --token.
 `;

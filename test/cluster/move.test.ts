@@ -362,10 +362,10 @@ test("repeating a finished move overwrites nothing in the new cluster, and repor
 test("a record of 0.2.0 is recognized as a finished move", async () => {
   const key = "dstack-cluster/move";
   const { kvs } = await next.request("kv/range", { key: btoa(key) });
-  const { format, from, digest, revision, guarded, namesakes } = JSON.parse(
+  const { format, from, digest, revision, namesakes } = JSON.parse(
     atob((kvs as { value: string }[])[0]?.value ?? ""),
   );
-  await put(next, key, JSON.stringify({ format, from, digest, revision, guarded, namesakes }));
+  await put(next, key, JSON.stringify({ format, from, digest, revision, guarded: [], namesakes }));
   await old.request("kv/deleterange", { key: btoa("late") });
   expect(await move(...withIdentity)).toMatchObject({ exitCode: 0, method: "keys" });
 });

@@ -12,7 +12,7 @@ import { hash, mandate, term } from "../../node/src/consensus/state/ids.ts";
 import type { AnyService } from "../../node/src/framework/anyService.ts";
 import { createHandlers, listKeysWithOption } from "../../node/src/framework/command.ts";
 import type { Host } from "../../node/src/framework/commandTypes.ts";
-import { declareProtection } from "../../node/src/framework/protection.ts";
+import { protectServices } from "../../node/src/framework/protection.ts";
 import { createApp } from "../../node/src/http/app.ts";
 import { paths } from "../../node/src/http/etcd/gatewayPaths.ts";
 import { createBackups } from "../../node/src/runtime/backup/backups.ts";
@@ -219,9 +219,8 @@ function createMembers(options: BackupClusterOptions) {
     ...options,
     leaseTimes,
     handlers: createHandlers(services, { ...loneHost, ...options }),
-    guarded: listKeysWithOption("guarded", services),
     automaticKeys: listKeysWithOption("automatic", services),
-    protection: declareProtection(services),
+    ...protectServices(services),
     queuesCalls: true,
   });
   const follower: StateMachine = createStateMachine({

@@ -1,14 +1,15 @@
 /** One node with a quota and with permissions on. It has the real routes and state machine, and opens no socket. */
+
 import { createHash } from "node:crypto";
 import type { AnyService } from "../../node/src/framework/anyService.ts";
 import {
   createHandlers,
-  listKeysWithOption,
   readResult,
   toCallCommand,
   toRequest,
 } from "../../node/src/framework/command.ts";
 import { listTimersDueBy } from "../../node/src/framework/duties.ts";
+import { protectServices } from "../../node/src/framework/protection.ts";
 import { createApp } from "../../node/src/http/app.ts";
 import { paths } from "../../node/src/http/etcd/gatewayPaths.ts";
 import {
@@ -43,7 +44,7 @@ export async function createQuotaNode(
     quotaBytes,
     nowMs: () => nowMs,
     handlers: createHandlers(services, loneHost),
-    guarded: listKeysWithOption("guarded", services),
+    guarded: protectServices(services).guarded,
   };
   const store = loneStore(options);
   const app = createApp({ ...fixture({ store }), services });

@@ -56,13 +56,12 @@ export function createHandlers(
 
 /** The keys of all fields that have this option. */
 export function listKeysWithOption(
-  option: "guarded" | "provable" | "automatic",
+  option: "provable" | "automatic",
   services: readonly Pick<AnyService, "name" | "fields">[],
 ): readonly Interval[] {
   return services.flatMap(({ name, fields }) =>
     Object.entries(fields).flatMap(([field, declared]) => {
-      const isImplied = option === "guarded" && hasPrivateFields({ fields });
-      const setting = isImplied || (declared.options[option] ?? false);
+      const setting = declared.options[option] ?? false;
       if (setting === false) return [];
       const prefix = fieldKey(name, field, declared);
       if (setting !== true) return setting.map((id) => singleKey(toBytes(prefix + toUtf8(id))));

@@ -3,7 +3,16 @@ import type { DeclaredProtection } from "../stateMachine/owners/protection.ts";
 import { type Interval, prefixInterval, singleKey } from "../store/bytes.ts";
 import type { AnyService } from "./anyService.ts";
 import { hasPrivateFields } from "./privateTables.ts";
-import { type FieldOptions, fieldKey } from "./tables.ts";
+import { fieldKey } from "./tables.ts";
+
+/** The state machine's options that protect these services' keys. */
+export function protectServices(services: readonly AnyService[]) {
+  return {
+    protection: declareProtection(services),
+    guarded: services.flatMap((service) => splitKeys(service).guarded),
+    unguarded: services.flatMap((service) => splitKeys(service).unguarded),
+  };
+}
 
 export function declareProtection(services: readonly AnyService[]): DeclaredProtection {
   const unprotected = { isPrivate: false, guarded: [], unguarded: [] };
@@ -12,22 +21,24 @@ export function declareProtection(services: readonly AnyService[]): DeclaredProt
   const loaded = services.filter(({ options }) => options.standsInFor === undefined);
   return new Map([
     ...absent.map((name) => [name, unprotected] as const),
-    ...loaded.map((service) => {
-      const isPrivate = hasPrivateFields(service);
-      const guarded = listKeys(service, (options) => isPrivate || options.guarded === true);
-      const unguarded = listKeys(service, (options) => options.guarded === false);
-      return [service.name, { isPrivate, guarded, unguarded }] as const;
-    }),
+    ...loaded.map(
+      (service) =>
+        [service.name, { isPrivate: hasPrivateFields(service), ...splitKeys(service) }] as const,
+    ),
   ]);
 }
 
-function listKeys(
-  { name, fields }: AnyService,
-  isSelected: (options: FieldOptions) => boolean,
-): readonly Interval[] {
-  return Object.entries(fields).flatMap(([field, declared]) => {
-    if (declared.options.private === true || !isSelected(declared.options)) return [];
-    const key = fieldKey(name, field, declared);
-    return declared.kind === "table" ? prefixInterval(key) : singleKey(key);
-  });
+/** The keys of the fields that are not private. */
+function splitKeys(service: AnyService): Record<"guarded" | "unguarded", readonly Interval[]> {
+  const guarded: Interval[] = [];
+  const unguarded: Interval[] = [];
+  for (const [field, declared] of Object.entries(service.fields)) {
+    if (declared.options.private === true) continue;
+    const key = fieldKey(service.name, field, declared);
+    const isGuarded = declared.options.guarded !== false || hasPrivateFields(service);
+    (isGuarded ? guarded : unguarded).push(
+      declared.kind === "table" ? prefixInterval(key) : singleKey(key),
+    );
+  }
+  return { guarded, unguarded };
 }

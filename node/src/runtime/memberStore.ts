@@ -2,7 +2,7 @@
 
 import type { Setup } from "../consensus/state/replica.ts";
 import { createHandlers, listKeysWithOption } from "../framework/command.ts";
-import { declareProtection } from "../framework/protection.ts";
+import { protectServices } from "../framework/protection.ts";
 import type { Cluster } from "../framework/service.ts";
 import { timeUnconfirmedMs } from "./calls/currentLeader.ts";
 import { createForwardedWrites, type ForwardedWrites } from "./calls/forwardedWrites.ts";
@@ -79,9 +79,8 @@ export async function openMemberStore(options: MemberStoreOptions): Promise<Memb
     },
     gatheredBytesMax: setup.retainedBytesMax,
     handlers: createHandlers(services, { ...host, servedMsInLast }, options.aliases),
-    guarded: listKeysWithOption("guarded", services),
     automaticKeys: listKeysWithOption("automatic", services),
-    protection: declareProtection(services),
+    ...protectServices(services),
     queuesCalls: true,
   });
   const { snapshot } = options.journal.recovered;

@@ -43,7 +43,6 @@ export type SignatureFields = {
 /** The last nonce of each address, shared by all services. Its other rows belong to forgottenNonces.ts. */
 export const nonces = table(z.union([z.int(), z.string()]), {
   key: "dstack-cluster/nonces",
-  guarded: true,
 });
 
 type Signed = {

@@ -8,7 +8,7 @@ import { type Rows, serviceKey } from "../framework/tables.ts";
 export function createStandIn(disabled: readonly string[]): AnyService {
   // Several services share the nonces of signed calls.
   const tables = [...disabled, "nonces"].map((name) => {
-    return [name, table(z.unknown(), { key: serviceKey(name), guarded: true })] as const;
+    return [name, table(z.unknown(), { key: serviceKey(name) })] as const;
   });
   const options = disabled.includes("content") ? { uploads: unreadableUploads } : {};
   return service("switched-off", Object.fromEntries(tables), { ...options, standsInFor: disabled });

@@ -32,8 +32,8 @@ It takes a backup of the old cluster, checks its signatures, and restores it int
 leases, users with their passwords, files, and all services' tables and timers. The backup is not kept. If the old
 members have BACKUP_RECIPIENTS, pass --identity. New members in CVMs need ALLOW_RESTORE=on.
 
-If no backup can be used, it copies only keys without leases, the counter, flags, your services' tables unless they
-are guarded, roles, and users without their passwords. That happens if the new cluster is not empty or allows no
+If no backup can be used, it copies only keys without leases, the counter, flags, roles, and users without their
+passwords, and it fails if a service of yours has guarded rows. That happens if the new cluster is not empty or allows no
 restore, if old members in CVMs have no recipients, or if --identity is missing. Use --dry-run first: it names the
 method, and what a complete move needs.
 

@@ -50,7 +50,7 @@ function describeBackup({ copy, keys }: Findings): MethodReport {
 }
 
 function describeKeyCopy({ copy, keys, access }: Findings, isUncopied: boolean): MethodReport {
-  const { fallback, guarded } = copy;
+  const { fallback } = copy;
   const users = passwordUsers(access);
   const reason = fallback?.reason ?? "an earlier release of this command made the copy";
   const remedy = fallback?.remedy ?? "run this release of the command";
@@ -70,9 +70,6 @@ function describeKeyCopy({ copy, keys, access }: Findings, isUncopied: boolean):
       "Membership tokens, the coins in the nodes' wallets, the log with its receipts, idempotency keys, and services' timers.",
       ...(keys.leased.length > 0
         ? [`Keys with leases, such as locks: ${keys.leased.length}.`]
-        : []),
-      ...(guarded.length > 0
-        ? [`Guarded tables, which only their service can write: ${guarded.join(", ")}.`]
         : []),
       ...[...keys.services].flatMap((service) => uncopiedDataByService[service] ?? []),
     ],

@@ -38,7 +38,7 @@ keeps them alive, so \`restore\` skips them. --leased restores them, without the
 
 Keys below dstack-cluster/ hold the data of services. Both commands leave them out, and say so, unless --prefix
 names them: \`store save desks.jsonl --prefix dstack-cluster/desks/\`, and \`store restore\` with the same --prefix.
-Guarded tables, such as jobs and events, can be saved but not restored.
+A table can be restored only if it is declared with \`guarded: false\`, or if the cluster has never run its service.
 
 For a cluster that lost most of its machines, both can also read a surviving member's disk. If a folder holds
 several, they use the one with the longest log. If that log is damaged, they refuse, and name the file and

@@ -16,7 +16,7 @@ import { parseStoreOptions, type StoreOptions, type Task } from "./cli.ts";
 
 /** etcd's API cannot write guarded keys, so a saved file is not a backup of those keys. */
 const guardedKeysNote =
-  "Keys that only their service writes, such as those of jobs and events, can be saved, but not restored.";
+  "A cluster that has run a service restores only those of its tables that are declared with `guarded: false`.";
 const usersNote =
   "Users, roles and leases are not saved. `dstack-cluster backup` saves everything.";
 

@@ -29,7 +29,7 @@ const lot = z.object({
 const bidCountMax = 1_000;
 
 export const auction = service("auction", {
-  /** Public, but root cannot change it: a service with a private table has all its tables guarded. */
+  /** Root can read this table, but cannot change it. */
   lots: table(lot),
   /** The id is LOT/ADDRESS. A bidder's only name is that address, so all names have the same length too. */
   bids: table(z.object({ amount, position: z.int() }), { private: true }),

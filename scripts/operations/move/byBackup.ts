@@ -111,5 +111,5 @@ async function restore(
 }
 
 function describeCopy(restoreNotes: readonly string[]): Copy {
-  return { method: "backup", fallback: null, guarded: [], namesakes: [], restoreNotes };
+  return { method: "backup", fallback: null, namesakes: [], restoreNotes };
 }

@@ -3,6 +3,7 @@
  * It writes only what is missing, so it can be repeated.
  */
 
+import { UsageError } from "../../lib/command.ts";
 import { setProgress } from "../../lib/progress.ts";
 import { missingGrants } from "./access.ts";
 import { compareContent, readContent } from "./content.ts";
@@ -20,21 +21,28 @@ export function planKeyCopy(
   requireKeysAtSource(source.keys, target.keys);
   const affectedKeys = findAffectedKeys(target.keys, source.keys);
   const namesakes = target.access.users.filter((name) => source.access.users.includes(name));
-  const copy: Copy = { method: "keys", fallback, guarded: [], namesakes, restoreNotes: [] };
+  const copy: Copy = { method: "keys", fallback, namesakes, restoreNotes: [] };
+  const losses = findLosses(affectedKeys, source.keys.carried);
   return {
     copy,
-    losses: findLosses(affectedKeys, source.keys.carried),
+    losses,
     async run() {
       setProgress(`Copying only keys, users and roles, because ${fallback.reason}`);
       for (const { path, body } of missingGrants(source.access, target.access)) {
         await next.etcd.request(path, body);
       }
       const oldStore = { etcd: old.etcd, keys: source.keys };
-      const guarded = await copyKeys(next.etcd, oldStore, affectedKeys);
+      const guardedTable = await copyKeys(next.etcd, oldStore, affectedKeys);
+      if (guardedTable !== null) {
+        throw new UsageError(
+          `only its service can write ${guardedTable}, so that table needs a backup, which cannot be used because ` +
+            `${fallback.reason}: start another new cluster, and ${fallback.remedy}`,
+        );
+      }
       await followGovernance(old, next, sharesChain);
       return {
-        copy: { ...copy, guarded },
-        losses: findLosses(affectedKeys, source.keys.carried, guarded),
+        copy,
+        losses,
         copied: source,
         lateKeys: compareContent(source, await readContent(old)),
       };

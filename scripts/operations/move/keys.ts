@@ -96,16 +96,9 @@ export function findAffectedKeys(
 /** The names of the target's keys that a copy deletes or replaces. */
 export type Losses = { readonly deleted: readonly string[]; readonly replaced: readonly string[] };
 
-/** @param guarded the guarded tables, which only their own service can write, and which a copy leaves unchanged */
-export function findLosses(
-  present: readonly ListedKey[],
-  wanted: readonly ListedKey[],
-  guarded: readonly string[] = [],
-): Losses {
+export function findLosses(present: readonly ListedKey[], wanted: readonly ListedKey[]): Losses {
   const wantedKeys = new Set(wanted.map(({ key }) => key));
-  const lostKeys = findDiffering(present, wanted).filter(
-    (each) => !guarded.includes(findTable(each)),
-  );
+  const lostKeys = findDiffering(present, wanted);
   return {
     deleted: lostKeys.filter(({ key }) => !wantedKeys.has(key)).map(decodeKey),
     replaced: lostKeys.filter(({ key }) => wantedKeys.has(key)).map(decodeKey),
@@ -139,17 +132,17 @@ function findDiffering(
 
 /**
  * Makes the target store equal to the source. The only way to find out that a table of a user-defined service is
- * guarded is a refused write, so each table is written separately.
+ * guarded is a refused write, so each table is written separately, before the clients' keys.
  *
  * @param source the old store, and the keys that were read from it
  * @param present the target store's keys
- * @returns the guarded tables, which are left as they are
+ * @returns the guarded table at which the copy stopped; null if it is complete
  */
 export async function copyKeys(
   etcd: Etcd,
   source: { readonly etcd: Etcd; readonly keys: KeyInventory },
   present: readonly ListedKey[],
-): Promise<readonly string[]> {
+): Promise<string | null> {
   const { carried: wanted, revision } = source.keys;
   const oldStore = atRevision(source.etcd, revision);
   const wantedKeys = new Set(wanted.map(({ key }) => key));
@@ -160,17 +153,16 @@ export async function copyKeys(
     present.filter(({ key, lease }) => lease !== undefined || !wantedKeys.has(key)),
     findTable,
   );
-  const guarded: string[] = [];
-  for (const table of new Set([...toPut.keys(), ...toDelete.keys()])) {
+  for (const table of [...new Set([...toPut.keys(), ...toDelete.keys()])].sort().reverse()) {
     try {
       await deleteKeys(etcd, toDelete.get(table) ?? []);
       await restoreKeys(etcd, withValues(toPut.get(table) ?? [], oldStore), "overwrite");
     } catch (error) {
       if (table === "" || !hasCondition(error, "guardedKey")) throw error;
-      guarded.push(table);
+      return table;
     }
   }
-  return guarded;
+  return null;
 }
 
 function withValues(

@@ -13,7 +13,6 @@ const recordSchema = z.object({
   /** The old store's revision at the time of the copy. */
   revision: z.string(),
   /** Tables that could not be copied, because only their service can write them. */
-  guarded: z.array(z.string()).readonly(),
   /** Users that existed in both clusters before the copy. */
   namesakes: z.array(z.string()).readonly(),
   method: z.enum(["backup", "keys"]).default("keys"),

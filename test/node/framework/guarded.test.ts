@@ -1,11 +1,7 @@
 import { expect, test } from "vitest";
 import { term } from "../../../node/src/consensus/state/ids.ts";
-import {
-  createHandlers,
-  listKeysWithOption,
-  toCallCommand,
-  toRequest,
-} from "../../../node/src/framework/command.ts";
+import { createHandlers, toCallCommand, toRequest } from "../../../node/src/framework/command.ts";
+import { protectServices } from "../../../node/src/framework/protection.ts";
 import { service, table, z } from "../../../node/src/framework/service.ts";
 import { create } from "../../../node/src/stateMachine/etcd/message.ts";
 import {
@@ -21,13 +17,13 @@ import { toBytes } from "../../../node/src/store/bytes.ts";
 import { createCurrentMachine, storeOptions } from "../../support/storeCommands.ts";
 
 const bank = service("bank", {
-  paid: table(z.number(), { guarded: true }),
-  notes: table(z.string()),
+  paid: table(z.number()),
+  notes: table(z.string(), { guarded: false }),
 }).command("POST /paid/:to", ({ paid, params }) => paid.set(params.to, 5));
 
 const machine = createCurrentMachine({
   ...storeOptions,
-  guarded: listKeysWithOption("guarded", [bank]),
+  ...protectServices([bank]),
   handlers: createHandlers([bank], {
     leader: () => null,
     cluster: () => ({ chainId: 1, contract: "0x", members: [], departing: [], slots: {} }),
@@ -62,7 +58,7 @@ const deleteFrom = (key: string, end: string) => {
   return runEtcdOperation({ request_delete_range: create(deleteRangeRequest, range) });
 };
 
-test("a guarded table can be written only by its service", () => {
+test("a table can be written only by its service, unless it is declared unguarded", () => {
   const command = toCallCommand("POST /paid/:to", {
     params: { to: "ann" },
     query: null,

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { listKeysWithOption } from "../../../node/src/framework/command.ts";
+import { protectServices } from "../../../node/src/framework/protection.ts";
 import { service } from "../../../node/src/framework/service.ts";
 import { loadAliases, loadBuiltIn, noExternalSystems } from "../../../node/src/services/load.ts";
 import { services } from "../../../node/src/services/registry.ts";
@@ -12,8 +12,8 @@ test.each([...names.map((name) => [[name]]), [names]])(
   async (off) => {
     const left = await loadBuiltIn(noExternalSystems, off);
     expect(left.filter(({ name }) => off.includes(name))).toEqual([]);
-    const guarded = listKeysWithOption("guarded", left);
-    const open = listKeysWithOption("guarded", services).filter(
+    const guarded = protectServices(left).guarded;
+    const open = protectServices(services).guarded.filter(
       ({ from }) => !guarded.some((keys) => isWithin(from, keys)),
     );
     expect(open).toEqual([]);

@@ -2,11 +2,10 @@
 import { service, type Timer, table, value, z } from "../../../node/src/framework/service.ts";
 
 const parcel = z.object({ timerCount: z.int(), deliveryCount: z.int() });
-const guarded = { guarded: true } as const;
 
 export const courier = service("courier", {
-  parcels: table(parcel, guarded),
-  isReleased: value(z.boolean(), guarded),
+  parcels: table(parcel),
+  isReleased: value(z.boolean()),
 });
 
 const timer: Timer<string> = courier.timer("ring", z.string(), (context) => {

@@ -23,13 +23,12 @@ import {
   toLoad,
 } from "./measure.ts";
 
-const guarded = { guarded: true } as const;
 const runOwner = z.object({ id: z.string(), member: z.string() });
 const tables = {
-  keys: table(z.string(), guarded),
+  keys: table(z.string()),
   /** `end` is the id of the timer that cleans up the benchmark if it does not end normally. */
-  current: value(runOwner.extend({ startedMs: z.number(), end: z.string() }), guarded),
-  last: value(runOwner.extend({ endedMs: z.number(), ...resultsSchema.shape }), guarded),
+  current: value(runOwner.extend({ startedMs: z.number(), end: z.string() })),
+  last: value(runOwner.extend({ endedMs: z.number(), ...resultsSchema.shape })),
 };
 
 /** Grace period after the planned end. After it, the benchmark's member is considered lost. */

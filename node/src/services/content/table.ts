@@ -33,16 +33,15 @@ const file = z.object({
 });
 export type FileRow = z.output<typeof file>;
 
-/** These fields are guarded, because members write and delete files based on them. */
 export const fields = {
-  files: table(file, { guarded: true }),
+  files: table(file),
   /**
    * The used part of `quotaBytes`. It is kept as a running total, because summing over all files would take the leader
    * too long.
    */
-  taken: value(z.int().min(0), { guarded: true }),
+  taken: value(z.int().min(0)),
   /** The used part of `signedUploadQuotaBytes`. */
-  takenByStrangers: value(z.int().min(0), { guarded: true }),
+  takenByStrangers: value(z.int().min(0)),
   ...jobLookupFields,
 };
 

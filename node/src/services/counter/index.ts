@@ -13,7 +13,7 @@ export const counter = service(
   "counter",
   {
     // The key to which the counter of version 0.1 was migrated.
-    total: value(z.int().min(0).max(counterMax), { key: "dstack-cluster/counter" }),
+    total: value(z.int().min(0).max(counterMax), { key: "dstack-cluster/counter", guarded: false }),
   },
   { endsSurely: true, addedFields: originalFields },
 )

@@ -15,7 +15,6 @@ import { sealedCapacity, verdict } from "./sealedCapacity/schema.ts";
 import { deploymentName, projectSchema, storedSpec } from "./spec.ts";
 
 const time = z.number();
-const guarded = { guarded: true } as const;
 
 const deployment = z.object({
   name: deploymentName,
@@ -191,29 +190,29 @@ export type DeploymentEvent = z.output<typeof deploymentEvent>;
 export const deploymentTables = {
   ...onChain,
   strategies,
-  deployments: table(deployment, guarded),
+  deployments: table(deployment),
   /**
    * Keyed by deployment: why replicas are missing. This is a separate table, because it changes often and deployment
    * rows may be large.
    */
-  waiting: table(z.string(), guarded),
+  waiting: table(z.string()),
   /** Keyed by deployment: the last other version that was healthy. */
-  formers: table(former, guarded),
+  formers: table(former),
   /** Keyed by `NAME/` and the version's number. */
-  versions: table(version, guarded),
+  versions: table(version),
   /** Keyed by `NAME/ID`. Volumes are kept when their deployment is removed. */
-  volumes: table(volume, guarded),
+  volumes: table(volume),
   /** Keyed by `NAME/ID`. */
-  replicas: table(replica, guarded),
-  members: table(member, { ...guarded, automatic: true }),
+  replicas: table(replica),
+  members: table(member, { automatic: true }),
   /** The deployments' event history, keyed by `NAME/` and the log index. */
-  happenings: table(deploymentEvent, guarded),
+  happenings: table(deploymentEvent),
   /** Undo records, keyed by contract event, newest last: what each event changed, in case the chain reverts it. */
-  undoable: table(undoable, guarded),
+  undoable: table(undoable),
   /** Results of checks of sealed capacity, keyed by the member and the replica's resource requirements. */
-  verdicts: table(verdict, guarded),
+  verdicts: table(verdict),
   /** Whether a reconciliation is already scheduled. */
-  isLookDue: value(z.boolean(), { ...guarded, automatic: true }),
+  isLookDue: value(z.boolean(), { automatic: true }),
 };
 
 export type DeploymentTables = Omit<TimerContext<typeof deploymentTables, unknown>, "input">;

@@ -29,8 +29,8 @@ type ClusterEvent = z.output<typeof clusterEvent>;
 
 /** For services that record or list such events: add these to their own tables. */
 export const clusterEventTables = {
-  clusterEvents: table(clusterEvent, { key: "dstack-cluster/events/cluster", guarded: true }),
-  clusterEventCount: value(z.int(), { key: "dstack-cluster/events/clusterCount", guarded: true }),
+  clusterEvents: table(clusterEvent, { key: "dstack-cluster/events/cluster" }),
+  clusterEventCount: value(z.int(), { key: "dstack-cluster/events/clusterCount" }),
 };
 export type ClusterEventContext = Pick<
   TimerContext<typeof clusterEventTables, unknown>,

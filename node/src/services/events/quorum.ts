@@ -26,23 +26,21 @@ export const tables = {
   ...onChain,
   chainWanted,
   ...clusterEventTables,
-  sources: table(source, { guarded: true, automatic: builtInSources }),
+  sources: table(source, { automatic: builtInSources }),
   /** Each member's last report, keyed by source and member. `seals` are the report's digests (see `seals.ts`). */
   told: table(z.object({ version: z.int(), seals: z.record(z.string(), z.string()) }), {
-    guarded: true,
     automatic: true,
   }),
   /**
    * Confirmed blocks that a source can rewind to after a reorganization, newest first. `total` is the number of events
    * up to the end of the block.
    */
-  marks: table(readPosition.extend({ total: z.int() }), { guarded: true, automatic: true }),
+  marks: table(readPosition.extend({ total: z.int() }), { automatic: true }),
   /**
    * Keyed by source and member: members whose report conflicted with a quorum, and that have not agreed with a quorum
    * since.
    */
   alarms: table(z.object({ block: z.int(), sinceMs: z.number() }), {
-    guarded: true,
     automatic: true,
   }),
 };

@@ -3,7 +3,6 @@ import { table, value, z } from "../../framework/service.ts";
 
 const sharedFieldOptions = (name: string) => ({
   key: `dstack-cluster/events/${name}`,
-  guarded: true,
   automatic: true,
 });
 

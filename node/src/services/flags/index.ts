@@ -8,7 +8,7 @@ const flag = z.object({
 });
 
 export const flags = service("flags", {
-  flags: table(flag.extend({ version: z.int().min(1) })),
+  flags: table(flag.extend({ version: z.int().min(1) }), { guarded: false }),
 })
   .watch("GET /flags", ({ flags }) => flags, "all flags, and how they change")
   .query("GET /flags/:name", { about: "one flag" }, ({ flags, params, refuse }) => {

@@ -9,7 +9,7 @@ import { onChain } from "../events/handlers.ts";
 
 const amount = z.string();
 /** All of these tables follow the chain. */
-const guarded = { guarded: true, automatic: true } as const;
+const automatic = { automatic: true } as const;
 
 const stake = z.object({
   /** The staked amount, which has voting power and earns rewards. */
@@ -104,41 +104,41 @@ const vote = z.object({ side: z.enum(sides), weight: amount, reason: z.string() 
 /** Keyed by version, the newest last. Also for other services: see `parameters.ts`. */
 export const parameterChanges = table(z.object({ name: z.string(), value: z.int() }), {
   key: "dstack-cluster/governance/parameters",
-  ...guarded,
+  ...automatic,
 });
 
 export const governanceTables = {
   ...onChain,
   parameterChanges,
   /** The one parameter that the protocol itself uses; unset until a vote sets it. */
-  suspectAfterMs: value(z.int(), { key: suspectAfterKey, ...guarded }),
+  suspectAfterMs: value(z.int(), { key: suspectAfterKey, ...automatic }),
   /** The fees on job rewards that votes have set, from the job book's events, newest last. */
-  jobFees: table(z.int(), guarded),
+  jobFees: table(z.int(), automatic),
   /** The balance of the zero address is the negated total supply. */
-  balances: table(amount, guarded),
-  stakes: table(stake, guarded),
-  stakeTotals: value(stakeTotals, guarded),
+  balances: table(amount, automatic),
+  stakes: table(stake, automatic),
+  stakeTotals: value(stakeTotals, automatic),
   /** Unset for contracts of earlier releases, which distribute rewards immediately. */
-  sharing: value(sharing, guarded),
+  sharing: value(sharing, automatic),
   /**
    * The reward per staked unit on each recent day, in the unit of `earnedPerUnit`. Keyed by days since the Unix epoch.
    */
-  earnedByDay: table(amount, guarded),
-  proposals: table(proposal, guarded),
+  earnedByDay: table(amount, automatic),
+  proposals: table(proposal, automatic),
   /** The quorum as a share of the supply. */
-  quorumPercent: value(z.int(), guarded),
+  quorumPercent: value(z.int(), automatic),
   /**
    * For how many seconds after its vote a proposal can be executed. Unset for contracts of earlier releases, which have
    * no limit.
    */
-  expiry: value(z.int(), guarded),
+  expiry: value(z.int(), automatic),
   /** Keyed by proposal: all of its calls, and more of its text. */
-  proposed: table(proposed, guarded),
+  proposed: table(proposed, automatic),
   /** The outcome of the timelock's operations. Anyone can execute them directly, without the governor. */
-  operations: table(z.enum(["executed", "canceled"]), guarded),
+  operations: table(z.enum(["executed", "canceled"]), automatic),
   /** Keyed by proposal. A separate table, because each vote writes one, and rows of proposals can be large. */
-  tallies: table(tally, guarded),
+  tallies: table(tally, automatic),
   /** Keyed by proposal, weight and voter (`…/…/0x…`), so that the vote with the least weight sorts first. */
-  votes: table(vote, guarded),
+  votes: table(vote, automatic),
 };
 export type GovernanceTables = Omit<TimerContext<typeof governanceTables, unknown>, "input">;

@@ -5,7 +5,7 @@
 import { type QueryContext, type TimerContext, table, value, z } from "../../framework/service.ts";
 import type { Rows } from "../../framework/tables.ts";
 import { isFinal } from "./lifecycle.ts";
-import { guardedKey, type HistoryEntry, type Job } from "./schema.ts";
+import { type HistoryEntry, type Job, jobsKey } from "./schema.ts";
 
 /**
  * The total rewards that are escrowed for undecided jobs, paid to workers, and refunded to creators, in the token's
@@ -20,12 +20,12 @@ const shownTokensMax = 100;
 
 export const amounts = {
   /** Keyed by token. */
-  amounts: table(row, guardedKey("amounts")),
+  amounts: table(row, jobsKey("amounts")),
   /**
    * The first tokens that jobs used, which are the ones shown in statistics. No number of later tokens can displace
    * them.
    */
-  shownTokens: value(z.array(z.string()).max(shownTokensMax), guardedKey("shownTokens")),
+  shownTokens: value(z.array(z.string()).max(shownTokensMax), jobsKey("shownTokens")),
 };
 type AmountTables = typeof amounts;
 

@@ -2,14 +2,14 @@
 import { type TimerContext, table, z } from "../../framework/service.ts";
 import type { Rows } from "../../framework/tables.ts";
 import type { Worker } from "../market/workers.ts";
-import { guardedKey, jobs, lookup } from "./schema.ts";
+import { jobs, jobsKey, lookup } from "./schema.ts";
 
 const hourMs = 3_600_000;
 
 /** Both in cores times milliseconds. */
 const usageSchema = z.object({ offered: z.number(), used: z.number() });
 /** Keyed by day, `2026-01-31`. */
-export const capacity = table(usageSchema, guardedKey("capacity"));
+export const capacity = table(usageSchema, jobsKey("capacity"));
 
 const tables = { capacity, jobs, lookup };
 type CapacityTables = Pick<TimerContext<typeof tables, unknown>, keyof typeof tables | "now">;

@@ -7,7 +7,6 @@ import { type Timer, type TimerContext, value, z } from "../../framework/service
 export const planningTimer: Timer<number> = { service: "jobs", timer: "look", schema: z.number() };
 export const nextPlanning = value(z.number(), {
   key: "dstack-cluster/jobs/next-look",
-  guarded: true,
 });
 
 /** Shortest interval between planning rounds. */

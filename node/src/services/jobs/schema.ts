@@ -289,12 +289,11 @@ export const settlement = z.union([
   z.strictObject({ outcome: z.literal("refunded") }),
 ]);
 
-/** Options for a guarded field, which only commands can write, because others rely on its content. */
-export const guardedKey = (name: string) => ({ key: `dstack-cluster/jobs/${name}`, guarded: true });
+export const jobsKey = (name: string) => ({ key: `dstack-cluster/jobs/${name}` });
 
-export const jobs = table(job, guardedKey("jobs"));
-export const descriptions = table(description, guardedKey("descriptions"));
+export const jobs = table(job, jobsKey("jobs"));
+export const descriptions = table(description, jobsKey("descriptions"));
 /** The secondary index of jobs: it maps index keys to job ids. */
-export const lookup = table(z.string(), guardedKey("lookup"));
+export const lookup = table(z.string(), jobsKey("lookup"));
 /** Keyed by contract, the job's id there, and its funding hash. @see JobBook.settlementKey */
-export const settlements = table(settlement, { ...guardedKey("settlements"), provable: true });
+export const settlements = table(settlement, { ...jobsKey("settlements"), provable: true });

@@ -26,11 +26,11 @@ import {
 import { nextPlanning, schedulePlanning } from "./planning.ts";
 import {
   descriptions,
-  guardedKey,
   type HistoryEntry,
   historyEntry,
   type Job,
   jobs,
+  jobsKey,
   lookup,
   postponement,
   schedule,
@@ -44,7 +44,7 @@ export const jobTables = {
   descriptions,
   settlements,
   /** Keyed by job book and member: the version that the member has reported. @see bookVersion.ts */
-  bookVersions: table(z.int(), guardedKey("book-versions")),
+  bookVersions: table(z.int(), jobsKey("book-versions")),
   workers,
   reputation,
   nonces,
@@ -52,22 +52,22 @@ export const jobTables = {
   ...clusterEventTables,
   parameterChanges,
   /** The results' text output, by job. */
-  outputs: table(z.string(), guardedKey("outputs")),
+  outputs: table(z.string(), jobsKey("outputs")),
   /** The paths of each job's result files. They are valid only for the attempt with this fencing token. */
-  resultNames: table(z.object({ fence: z.int(), names: z.array(z.string()) }), guardedKey("names")),
+  resultNames: table(z.object({ fence: z.int(), names: z.array(z.string()) }), jobsKey("names")),
   /** The output of the last attempt that sent any, by job. @see log.ts */
   logs: table(
     z.object({ fence: z.int().nullable(), attempt: z.int(), length: z.int(), sinceMs: z.number() }),
-    guardedKey("logs"),
+    jobsKey("logs"),
   ),
-  logPages: table(z.string(), guardedKey("log-pages")),
+  logPages: table(z.string(), jobsKey("log-pages")),
   /** Keyed by job. @see postponed.ts */
-  postponed: table(postponement, guardedKey("postponed")),
+  postponed: table(postponement, jobsKey("postponed")),
   /** Keyed by name. */
-  schedules: table(schedule, guardedKey("schedules")),
+  schedules: table(schedule, jobsKey("schedules")),
   /** Keyed by job and number, `j7/000001`. */
-  history: table(historyEntry, guardedKey("history")),
-  totals: value(totals, guardedKey("totals")),
+  history: table(historyEntry, jobsKey("history")),
+  totals: value(totals, jobsKey("totals")),
   ...amounts,
   capacity,
   nextLook: nextPlanning,

@@ -91,14 +91,14 @@ export const change = z.object({
 });
 export type Change = z.output<typeof change>;
 
-const guardedKey = (name: string) => ({ key: `dstack-cluster/workers/${name}`, guarded: true });
+const workersKey = (name: string) => ({ key: `dstack-cluster/workers/${name}` });
 
 /** Keyed by address. */
-export const workers = table(worker, guardedKey("workers"));
+export const workers = table(worker, workersKey("workers"));
 /** Milliseconds for which a device was free for jobs, by address and day, `0x…/2026-01-31`. */
-export const deviceAvailability = table(z.number(), guardedKey("given"));
+export const deviceAvailability = table(z.number(), workersKey("given"));
 /** Keyed by `changeId`. */
-export const reputation = table(change, guardedKey("reputation"));
+export const reputation = table(change, workersKey("reputation"));
 
 /** @param nth the change's number in the worker's history, from 1 */
 export function changeId(address: string, nth: number): string {

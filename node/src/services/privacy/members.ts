@@ -8,9 +8,9 @@ import type { KeyRing } from "./keys.ts";
 
 export const privacyTables = {
   /** Members on which relaying is turned off, keyed by wallet. */
-  resting: table(z.literal(true), { guarded: true }),
+  resting: table(z.literal(true)),
   /** Each member's region as labelled by an operator, keyed by wallet. The label is not verified. */
-  regions: table(z.string(), { guarded: true }),
+  regions: table(z.string()),
 };
 export type MemberContext = At<typeof privacyTables>;
 

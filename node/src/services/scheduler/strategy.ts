@@ -9,7 +9,7 @@ export const strategy = z.enum(["spread", "binpack", "trust", "cost", "pareto"])
 export const choices = z.object({ jobs: strategy.nullable(), containers: strategy.nullable() });
 type Choices = z.output<typeof choices>;
 
-export const strategies = value(choices, { key: "dstack-cluster/jobs/strategies", guarded: true });
+export const strategies = value(choices, { key: "dstack-cluster/jobs/strategies" });
 
 export type WithStrategies = { readonly strategies: Single<Choices> };
 

@@ -3,6 +3,9 @@
  *
  * Until permissions are enabled, everybody may do everything. A user with the role `root` may always do everything. Private
  * keys are the exception to both: no role and no permission covers them.
+ *
+ * A permission on a service's keys allows calls of that service. It reaches the keys themselves only if the service has
+ * declared them unguarded, because a grant with `--prefix` would otherwise bypass the service's own rules.
  */
 
 import {
@@ -10,6 +13,7 @@ import {
   hasPrefix,
   type Interval,
   prefixInterval,
+  singleKey,
   toBytes,
 } from "../../store/bytes.ts";
 import { versionAt } from "../../store/keyspace.ts";
@@ -24,6 +28,7 @@ import {
 import { appIdLength, isAnyVersionUser, toAnyVersionUser } from "./anyVersion.ts";
 import { EtcdError, type EtcdErrorName } from "./errors.ts";
 import { ownApp, ownAppPrefix, privateRole } from "./reservedNames.ts";
+import { findInternalIntervals } from "./visibleKeys.ts";
 
 export type PermissionType = "READ" | "WRITE" | "READWRITE";
 export type Permission = {
@@ -56,6 +61,8 @@ export type Rights = {
   requireRead(interval: Interval): void;
   /** @throws EtcdError permissionDenied, userEmpty */
   requireWrite(interval: Interval): void;
+  /** Requires the permission to call a service, which is granted on this key. @throws EtcdError permissionDenied, userEmpty */
+  requireCall(key: Bytes, isWrite: boolean): void;
   /** @throws EtcdError permissionDenied, userEmpty */
   requireRoot(): void;
   /** Requires any known user. @throws EtcdError userEmpty */
@@ -76,6 +83,8 @@ export const userPrefix = toBytes("auth/user/");
 export const rolePrefix = toBytes("auth/role/");
 /** A virtual prefix. Roles granted by the contract are never stored, because the contract may revoke them. */
 const contractRolesPrefix = toBytes("auth/given/");
+/** A virtual key, with the intervals that this member's services declare unguarded. */
+const unguardedKey = toBytes("auth/unguarded");
 export const rootKey = toBytes(userPrefix + JSON.stringify(rootRole));
 
 export const isEnabled = (lookup: Lookup): boolean => lookup(enabledKey) !== null;
@@ -98,15 +107,18 @@ export type ExternalAuth = {
   readonly contractRoles?: ContractRoles;
   /** The contract's newest recovery, which suspends all permissions until the store has completed it. */
   readonly recovery?: () => KnownRecovery | null;
+  /** The services' keys that permissions can reach. */
+  readonly unguarded?: readonly Interval[];
 };
 
 /** Reads permissions from the store, together with those set outside of it. */
 export function withExternalAuth(
   lookup: Lookup,
-  { rootPassword = null, contractRoles = () => [], recovery }: ExternalAuth,
+  { rootPassword = null, contractRoles = () => [], recovery, unguarded = [] }: ExternalAuth,
 ): Lookup {
   return (key) => {
     if (key === awaitedRecoveryKey) return encodeAwaitedRecovery(recovery?.() ?? null, lookup);
+    if (key === unguardedKey) return toBytes(JSON.stringify(unguarded));
     if (key.startsWith(contractRolesPrefix)) {
       const roles = contractRoles(parseContractRolesKey(key), lookup);
       if (roles === "expired") return expiredRoles;
@@ -235,6 +247,7 @@ export const allRights: Rights = {
   privatePrefix: null,
   requireRead: allow,
   requireWrite: allow,
+  requireCall: allow,
   requireRoot: allow,
   requireUser: allow,
 };
@@ -253,6 +266,7 @@ export function resolveRights(lookup: Lookup, caller: string | null): Rights {
     isUnrestricted: false,
     requireRead: refuse,
     requireWrite: refuse,
+    requireCall: refuse,
     ...(isRecovery && { requireUser: refuse }),
   };
 }
@@ -277,6 +291,7 @@ function withPrivateKeys(granted: Rights, lookup: Lookup, caller: string | null)
     privatePrefix: ownPrefix,
     requireRead: require(granted.requireRead),
     requireWrite: require(granted.requireWrite),
+    requireCall: granted.requireCall,
     requireRoot: granted.requireRoot,
     requireUser: granted.requireUser,
   };
@@ -312,6 +327,7 @@ function resolveGrantedRights(lookup: Lookup, caller: string | null): Rights {
       privatePrefix: null,
       requireRead: refuse,
       requireWrite: refuse,
+      requireCall: refuse,
       requireRoot: refuse,
       requireUser: refuse,
     };
@@ -324,16 +340,29 @@ function resolveGrantedRights(lookup: Lookup, caller: string | null): Rights {
   }
   const granted = joinIntervals(parts);
   const require = (intervals: readonly Interval[]) => (interval: Interval) => {
-    if (!covers(intervals, interval)) deny(lookup, caller, "permissionDenied");
+    if (!covers(intervals, interval) || coversGuardedKeys(lookup, interval))
+      deny(lookup, caller, "permissionDenied");
   };
   return {
     isUnrestricted: false,
     privatePrefix: null,
     requireRead: require(granted.readable),
     requireWrite: require(granted.writable),
+    requireCall(key, isWrite) {
+      if (!covers(isWrite ? granted.writable : granted.readable, singleKey(key)))
+        deny(lookup, caller, "permissionDenied");
+    },
     requireUser: allow,
     requireRoot: () => deny(lookup, caller, "permissionDenied"),
   };
+}
+
+/** Every key under the services' prefix counts as guarded, so a member that lacks a service does not show its rows. */
+function coversGuardedKeys(lookup: Lookup, interval: Interval): boolean {
+  const named = findInternalIntervals(interval);
+  if (named.length === 0) return false;
+  const unguarded = parseJson(lookup(unguardedKey) ?? "[]") as readonly Interval[];
+  return named.some((keys) => !covers(unguarded.toSorted(compareStarts), keys));
 }
 
 /** Each list is sorted by where its intervals begin. */

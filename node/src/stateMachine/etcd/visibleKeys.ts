@@ -21,6 +21,12 @@ export function visibleIntervals(interval: Interval): readonly Interval[] {
   return subtract(interval, namesInternalKeys(interval) ? privateKeys : internalKeys);
 }
 
+/** The internal keys that a call for this interval covers. */
+export function findInternalIntervals(interval: Interval): readonly Interval[] {
+  if (intersect(interval, internalKeys) === null) return [];
+  return visibleIntervals(interval).flatMap((visible) => intersect(visible, internalKeys) ?? []);
+}
+
 function subtract(interval: Interval, { from, to }: Interval): readonly Interval[] {
   if (intersect(interval, { from, to }) === null) return [interval];
   const sides = [{ from: toBytes(""), to: from }, ...(to === null ? [] : [{ from: to, to: null }])];

@@ -1,8 +1,9 @@
 /**
  * The command with which root deletes a tenant's rows without the tenant's code.
  *
- * Root alone may drop only what it could rewrite anyway: the data of a service without private or guarded tables. Anything
- * else needs a permit on the chain, because losing a counter or a timer can open what they protect.
+ * Root alone may drop only what it could rewrite anyway: the data of a service whose tables are all unguarded. Anything
+ * else needs a permit on the chain, because losing a counter or a timer can open what they protect. With permissions off,
+ * as on a local cluster, only private data needs one.
  *
  * A drop takes several log entries. The first deletes all keys at once, and the tenant is stopped until the last.
  */
@@ -21,7 +22,7 @@ import { toChargeKey } from "../anonymousShare.ts";
 import { readCompletedRecovery } from "../backup/recovery.ts";
 import { detach, revoke } from "../etcd/leases.ts";
 import { permitHolder } from "../etcd/reservedNames.ts";
-import { readContractRoles, requireCurrentRoles } from "../etcd/rights.ts";
+import { isEnabled, readContractRoles, requireCurrentRoles } from "../etcd/rights.ts";
 import type { Outcome } from "../handlerTypes.ts";
 import { eraseOwnerHistory } from "../private/eraseHistory.ts";
 import { parseOwnerKey } from "../private/privateLeases.ts";
@@ -105,7 +106,10 @@ function usePermit(transaction: Transaction, { owner, scope, after }: DropRound)
   const number = Math.max(count, recoveryCount * permitsPerRecovery) + 1;
   requireCurrentRoles(transaction.lookup, permitHolder);
   const permits = JSON.parse(readContractRoles(transaction.lookup, permitHolder)) as string[];
-  if (!permits.includes(toPermitRole(owner, scope, number))) {
+  const { isPrivate = true } =
+    transaction.protection.services.get(findServiceName(owner) ?? "") ?? {};
+  const needsPermit = isPrivate || isEnabled(transaction.lookup);
+  if (needsPermit && !permits.includes(toPermitRole(owner, scope, number))) {
     const command = `dstack-cluster permit-drop ${owner} ${scope} --number ${number}`;
     return `${owner} has private or guarded data, so this needs a permit on the chain: let the contract's owner run \`${command}\`, and try again once the members have read it`;
   }

@@ -1,7 +1,7 @@
 import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { listKeysWithOption } from "../../../../node/src/framework/command.ts";
+import { protectServices } from "../../../../node/src/framework/protection.ts";
 import { service, table, value, z } from "../../../../node/src/framework/service.ts";
 import { createApp } from "../../../../node/src/http/app.ts";
 import { httpLimits } from "../../../../node/src/http/server.ts";
@@ -120,7 +120,7 @@ test("a file that the host has replaced is not served", async () => {
 });
 
 test("a table row cannot point outside the content folder", async () => {
-  expect(listKeysWithOption("guarded", [content]).map(({ from }) => String(from))).toContain(
+  expect(protectServices([content]).guarded.map(({ from }) => String(from))).toContain(
     "dstack-cluster/content/files/",
   );
   const { folder } = at(a);

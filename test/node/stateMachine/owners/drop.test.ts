@@ -24,6 +24,14 @@ test("root drops a public service's effects, and then its timers, at a member wi
   expect(restart(cluster, first.options).call("POST /orders", order).status).toBe(200);
 });
 
+test("with permissions on, a service with a table needs a permit", () => {
+  const cluster = createTenants({ rootPassword: "" });
+  const drop = () => cluster.asRoot(dropService, { owner: hook, scope: "effects", after: null });
+  expect(drop).toThrow(`permit-drop ${hook} effects --number 1`);
+  cluster.permits.push(`drop:effects:${hook}:1`);
+  expect(drop).not.toThrow();
+});
+
 test("an effect that has signed a transaction is kept", async () => {
   const cluster = createTenants();
   const [id] = [1, 2].map(() => JSON.parse(cluster.call("POST /orders", order).body));
@@ -88,13 +96,12 @@ test("a drop that is broken off stops the owner until it is finished", async () 
 
 test("a guarded table among the ordinary keys counts for its service, and is dropped with it", async () => {
   const shop = service("dead-hook", {
-    orders: table(z.string(), { key: "orders", guarded: true }),
+    orders: table(z.string(), { key: "orders" }),
   });
   shop.command("POST /orders", (c) => c.orders.set(`${c.index}`, filler));
   const first = createTenants({ services: [shop] });
   await first.ask("kv/put", put("orders-of-others", "1"));
   expect(await fill(() => first.call("POST /orders"))).toContain(`${hook} has reached its share`);
-  first.permits.push(`drop:all:${hook}:1`);
   const cluster = restart(first, { services: [] });
   expect(await cluster.drop(hook, "all")).toMatchObject({ freedBytes: first.usedBytes(hook) });
   expect(cluster.list("data")).toMatchObject([{ key: "orders-of-others" }]);

@@ -24,22 +24,29 @@ async function storeWith(keys: readonly string[], guarded: readonly string[] = [
   return etcd;
 }
 
-test("a service's tables are copied, unless they are guarded or bound to the old contract", async () => {
+test("a service's tables are copied, unless they are bound to the old contract", async () => {
   const copied = ["jobs/1", "dstack-cluster/counter", "dstack-cluster/desks/rooms/a"];
   const bound = [
     "dstack-cluster/move",
     "dstack-cluster/nonces/0x1",
     "dstack-cluster/reputation/wallet",
   ];
-  const bills = "dstack-cluster/desks/bills";
-  const old = await storeWith([...copied, ...bound, `${bills}/1`]);
-  const next = await storeWith(["stale"], [`${bills}/`]);
+  const [old, next] = [await storeWith([...copied, ...bound]), await storeWith(["stale"])];
 
   const [source, present] = [await readCarried(old), await readCarried(next)];
-  expect(await copyKeys(next, { etcd: old, keys: source }, present.carried)).toEqual([bills]);
+  expect(await copyKeys(next, { etcd: old, keys: source }, present.carried)).toBeNull();
   const after = await readCarried(next);
   expect(after.carried.map(decodeKey)).toEqual(copied);
   expect([...after.services]).toEqual([]);
+  for (const etcd of [old, next]) etcd.close();
+});
+
+test("a guarded table stops the copy before any key of a client is changed", async () => {
+  const bills = "dstack-cluster/desks/bills";
+  const [old, next] = [await storeWith(["a", `${bills}/1`]), await storeWith(["b"], [`${bills}/`])];
+  const [source, present] = [await readCarried(old), await readCarried(next)];
+  expect(await copyKeys(next, { etcd: old, keys: source }, present.carried)).toBe(bills);
+  expect((await readCarried(next)).carried.map(decodeKey)).toEqual(["b"]);
   for (const etcd of [old, next]) etcd.close();
 });
 

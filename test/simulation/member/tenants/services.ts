@@ -95,7 +95,7 @@ export function createShop(): AnyService {
 }
 
 export function createCatalog(): AnyService {
-  const catalog = service("catalog", { prices: table(z.string(), { guarded: true }) }, options);
+  const catalog = service("catalog", { prices: table(z.string()) }, options);
   catalog.command("POST /prices", takesText, (c) => void c.prices.set(String(c.index), c.body));
   return catalog;
 }

@@ -1,0 +1,13 @@
+/** Has a table with default options, an unguarded one, and one that anyone can prove. */
+import { service, table, z } from "../../../node/src/framework/service.ts";
+
+export const club = service("club", {
+  members: table(z.int()),
+  notes: table(z.int(), { guarded: false }),
+  scores: table(z.int(), { provable: true }),
+})
+  .command("PUT /club/members/:id", ({ members, params }) => members.set(params.id, 1))
+  .query("GET /club/size", ({ members }) => members.size)
+  .command("PUT /club/scores/:id", { open: true }, ({ scores, params }) =>
+    scores.set(params.id, 1),
+  );
