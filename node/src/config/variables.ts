@@ -569,7 +569,7 @@ export const variables = {
     schema: secret("a password", (value) => value).optional(),
     group: "services",
     description:
-      "The database's password, if the URL has none. Use it on dstack, where the URL is public.",
+      "The database's password, which overrules the URL's. `deploy` moves the URL's password here.",
     setBy: "host",
     position: 6,
     threat:
@@ -579,7 +579,7 @@ export const variables = {
     schema: url("an http URL without a path", readOriginWithLogin).optional(),
     group: "services",
     description:
-      "The RPC API of a Kubo node, such as `http://127.0.0.1:5001`, which stores this member's [files](docs/reference/jobs.md#files). If Kubo has a `basic:` secret in `API.Authorizations`, add `user:password@` to the URL. On dstack, the URL is public.",
+      "The RPC API of a Kubo node, such as `http://127.0.0.1:5001`, which stores this member's [files](docs/reference/jobs.md#files). If Kubo has a `basic:` secret in `API.Authorizations`, add `user:password@` to the URL. `deploy` refuses that, because the URL would be public.",
     whenUnset: "none, so files are kept on the node's disk",
     setBy: "operator",
     threat: "Read or lose files. It could not change files without being detected.",

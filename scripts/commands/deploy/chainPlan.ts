@@ -26,6 +26,7 @@ import {
 import { formatInvitationHint } from "../../operations/deploy/invitations.ts";
 import { kmsReader } from "../../operations/deploy/kms.ts";
 import { findMissingProtections } from "../../operations/deploy/missingProtections.ts";
+import { listPublishedSecrets } from "../../operations/deploy/moveSecrets.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
 import {
   allowlistSteps,
@@ -57,7 +58,6 @@ import { findNewTimelock } from "../../operations/deploy/timelockHandover.ts";
 import { formatOperation, type TimelockOperation } from "../../operations/deploy/timelockSteps.ts";
 import { type Lending, listWaitingMembers, planLending } from "../../operations/deploy/tokens.ts";
 import type { Voter } from "../../operations/deploy/votes.ts";
-import { findSecrets } from "../../operations/release/appCompose.ts";
 import { buildRequest, type ChainPhase, chooseRemovals } from "./chainPhase.ts";
 import { checkSettings } from "./checkSettings.ts";
 import { type ResolvedOptions, resolveOptions } from "./resolveOptions.ts";
@@ -186,7 +186,7 @@ export async function planChain(run: Run, phase: ChainPhase): Promise<ChainPlan>
       ...describeRemovedDevices(desiredState),
       ...findHostWarnings(options),
       ...checked.warnings,
-      ...findSecrets(deployment.values, deployment.furtherServices),
+      ...listPublishedSecrets(resolved.previousDeployment),
       ...findMissingProtections({
         ...settings,
         otherHashes: options.composeHash,

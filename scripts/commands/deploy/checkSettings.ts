@@ -67,7 +67,7 @@ async function checkMemberFiles(
 ): Promise<readonly string[]> {
   const [problems, keyLists]: [string[], string[]] = [[], []];
   for (const name of Object.keys(deployment.members)) {
-    const variables = await readEnvironment(options.dir, name);
+    const variables = { ...(await readEnvironment(options.dir, name)), ...options.secrets };
     const { RPC_KEYS = "" } = variables;
     keyLists.push(RPC_KEYS);
     for (const problem of findHostProblems(appCompose.text, variables))

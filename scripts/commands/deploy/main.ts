@@ -45,8 +45,8 @@ export async function main(args: readonly string[]): Promise<Result> {
 
 /** @param isQuiet leaves out the warnings, for a caller that has shown them already */
 export function deployWithLock(options: DeployOptions, isQuiet = false): Promise<Result> {
-  return withFolderLock(options, () =>
-    withRecovery(createRun(options), (run) => planAndSend(run, isQuiet)),
+  return withFolderLock(options, async () =>
+    withRecovery(await createRun(options), (run) => planAndSend(run, isQuiet)),
   );
 }
 

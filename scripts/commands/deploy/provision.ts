@@ -46,8 +46,9 @@ export function provision(
   environment = process.env,
   recorder?: Recorder,
 ): Promise<Result> {
-  const run = createRun(options, environment, recorder);
-  return withFolderLock(options, () => withRecovery(run, planAndExecute));
+  return withFolderLock(options, async () =>
+    withRecovery(await createRun(options, environment, recorder), planAndExecute),
+  );
 }
 
 /** Each phase does only what is still missing, so a run that was stopped goes on where it was. */

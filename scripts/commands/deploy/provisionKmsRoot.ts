@@ -34,6 +34,7 @@ async function readKmsRoot(
   const endpoints = {
     rpcUrl: options.rpc,
     dir: options.dir,
+    secrets: options.secrets,
     deployment,
     isUnlocked: options.unlocked !== undefined,
   };

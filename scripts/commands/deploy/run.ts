@@ -1,12 +1,14 @@
 /** The state of one run of `deploy`, which is kept apart from the user's options. */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { createRetryingEndpoint } from "../../lib/patientEndpoint.ts";
+import { printLine } from "../../lib/terminal.ts";
+import { moveSecrets } from "../../operations/deploy/moveSecrets.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
 import type { RecoveryRun } from "../../operations/deploy/recoveryFolder.ts";
 import type { Recorder } from "../../operations/report/recorder.ts";
 
 export type Run = {
-  /** As the user gave them. No phase changes them. */
+  /** As the user gave them, with the secrets apart from the values. No phase changes them. */
   readonly options: DeployOptions;
   readonly rpc: Endpoint;
   /** Holds the provider's credentials, and the members' secrets. */
@@ -21,11 +23,19 @@ export type Run = {
 
 const callTimeoutMs = 30_000;
 
-export function createRun(
-  options: DeployOptions,
-  environment = process.env,
+/** The caller holds the lock of the folder. @throws UsageError */
+export async function createRun(
+  given: DeployOptions,
+  variables = process.env,
   recorder?: Recorder,
-): Run {
+): Promise<Run> {
+  const options = await moveSecrets(given, variables);
+  for (const [name, value] of Object.entries(options.secrets ?? {})) {
+    const isStale = (variables[name] || value) !== value;
+    const advice = isStale ? " Unset it in your shell, or later runs take that value." : "";
+    printLine(`Your URLs' secrets go into ${name}, in the members' .env files.${advice}`);
+  }
+  const environment = { ...variables, ...options.secrets };
   const rpc = createRetryingEndpoint(options.rpc, callTimeoutMs);
   return { options, rpc, environment, recorder, hasSaved: false };
 }

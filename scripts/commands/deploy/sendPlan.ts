@@ -58,7 +58,7 @@ export async function sendPlan(plan: ChainPlan): Promise<Outcome | "plan-again">
   // Save the deployment before anything is sent, so that a run after an interruption finds the same contract.
   await writeDeployment(dir, deployment);
   run.hasSaved = true;
-  await writeFiles(dir, deployment, plan.appCompose, plan.previousDeployment);
+  await writeFiles(dir, deployment, plan.appCompose, plan.previousDeployment, options.secrets);
   const app = toApp(deployment, contract, desiredState.composeHashes);
   // The blocks of a development chain become final only if somebody mines more.
   const waitsForFinality =

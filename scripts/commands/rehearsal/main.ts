@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { findBasePort, getInitialNodeNumbers, getPccsPort } from "../../clusterAccess/ports.ts";
 import { rejectOnAbort } from "../../lab/bench/interruption.ts";
 import type { Result } from "../../lib/command.ts";
-import { printError, printLine } from "../../lib/terminal.ts";
+import { printLine } from "../../lib/terminal.ts";
 import { findPrograms } from "../../local/programs.ts";
 import { osImageHash } from "../../local/rehearsal/kms.ts";
 import {
@@ -26,7 +26,6 @@ import {
   placeholderValues,
   rehearseTransactions,
 } from "../../operations/deploy/rehearse.ts";
-import { findSecrets } from "../../operations/release/appCompose.ts";
 import { followGuide } from "./guide.ts";
 import { abortOnStopRequest } from "./stopRequest.ts";
 
@@ -39,7 +38,6 @@ export async function rehearse(options: DeployOptions, deploy: Deploy): Promise<
   // The values that the machines cannot use are checked too.
   checkValues({ ...placeholderValues, ...options.values });
   const unusable = listUnusableValues(options);
-  for (const secret of findSecrets(options.values)) printError(`warning: ${secret}`);
   if (unusable.length > 0) {
     printLine(`The simulated machines do not use your ${unusable.join(", ")}.`);
   }

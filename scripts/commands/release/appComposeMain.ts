@@ -4,10 +4,11 @@ import { writeFile } from "node:fs/promises";
 import { readBytes } from "../../../node/src/lib/textFile.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { printError } from "../../lib/terminal.ts";
-import { findSecrets, findValueProblems } from "../../operations/release/appCompose.ts";
+import { findValueProblems } from "../../operations/release/appCompose.ts";
 import { computeComposeHash } from "../../operations/release/composeHash.ts";
 import { readFurtherServices } from "../../operations/release/furtherServices.ts";
 import { renderReleaseAppCompose } from "../../operations/release/machine.ts";
+import { describeRefusal, findSecrets } from "../../operations/release/publicSecrets.ts";
 import { readReleases, requireRelease } from "../../operations/release/records.ts";
 import { findStartProblems } from "../../operations/release/startProblems.ts";
 import { parseAppComposeOptions } from "./appComposeCli.ts";
@@ -18,6 +19,8 @@ export async function main(args: readonly string[]): Promise<Result> {
   const problems = findValueProblems(values);
   if (problems.length > 0) throw new UsageError(problems.join("; "));
   const extraServices = options.with === undefined ? undefined : readFurtherServices(options.with);
+  const secrets = findSecrets(values, extraServices);
+  if (secrets.length > 0) throw new UsageError(secrets.map(describeRefusal).join("\nerror: "));
   const file = new TextEncoder().encode(
     await renderReleaseAppCompose(options, values, extraServices),
   );
@@ -26,7 +29,6 @@ export async function main(args: readonly string[]): Promise<Result> {
   if (startProblems.length > 0) throw new UsageError(startProblems.join("\nerror: "));
   const previousHash = readComposeHash(output);
   await writeFile(output, file);
-  for (const secret of findSecrets(values, extraServices)) printError(`warning: ${secret}`);
   const composeHash = computeComposeHash(file);
   const replacementNote =
     previousHash === null || previousHash === composeHash ? "" : `, replacing ${previousHash}`;

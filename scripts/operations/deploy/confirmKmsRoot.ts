@@ -11,7 +11,7 @@ import type { DesiredState } from "./planTypes.ts";
 export async function confirmKmsRoot(
   desired: DesiredState,
   chainState: ChainState,
-  options: Pick<DeployOptions, "rpc" | "dir" | "kmsRoot" | "unlocked">,
+  options: Pick<DeployOptions, "rpc" | "dir" | "kmsRoot" | "unlocked" | "secrets">,
 ): Promise<readonly string[]> {
   const { deployment } = desired;
   const { kmsRoot, isDeployed } = chainState;
@@ -24,9 +24,9 @@ export async function confirmKmsRoot(
     return [`${claim}, but --kms-root is ${options.kmsRoot}: check both with the KMS's operator`];
   }
   if (isDeployed && planKmsRoots(desired, chainState).calls.length === 0) return [];
-  const { rpc: rpcUrl, dir, unlocked } = options;
+  const { rpc: rpcUrl, dir, secrets, unlocked } = options;
   const problem = await findQuorumProblem(
-    { rpcUrl, dir, deployment, isUnlocked: unlocked !== undefined },
+    { rpcUrl, dir, secrets, deployment, isUnlocked: unlocked !== undefined },
     kmsRoot,
     (rpc) => kmsReader(rpc, deployment.kms).root(),
   );

@@ -20,6 +20,8 @@ export type Endpoints = {
   /** The endpoint that has reported the value. */
   readonly rpcUrl: string;
   readonly dir: string;
+  /** The members' variables that their files do not have yet. */
+  readonly secrets?: Deployment["values"] | undefined;
   /** null if the folder has none for this cluster. */
   readonly deployment: Pick<Deployment, "chainId" | "values" | "members"> | null;
   /** Whether the endpoint holds the signer's key, as on a development chain. It then has no need to lie. */
@@ -76,12 +78,12 @@ export async function findQuorumProblem(
 }
 
 /** @returns the URLs of RPC_URLS, with their API keys if those are known */
-async function listUrls({ dir, deployment }: Endpoints): Promise<readonly string[]> {
+async function listUrls({ dir, deployment, secrets = {} }: Endpoints): Promise<readonly string[]> {
   const { RPC_URLS: text } = deployment?.values ?? {};
   if (deployment === null || text === undefined) return [];
   const urls = text.split(",").map((url) => url.trim());
   const files = Object.keys(deployment.members).map((name) => readEnvironment(dir, name));
-  const keys = [process.env, ...(await Promise.all(files))]
+  const keys = [secrets, process.env, ...(await Promise.all(files))]
     .map(({ RPC_KEYS = "" }) => readRpcKeys(RPC_KEYS) ?? [])
     .find(({ length }) => length >= countKeysNeeded(urls));
   return keys === undefined ? urls : withKeys(urls, keys);

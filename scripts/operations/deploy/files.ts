@@ -53,12 +53,16 @@ export function buildSentFile(
   );
 }
 
-/** @param before the deployment for which the folder's files were last written; null if there was none */
+/**
+ * @param before the deployment for which the folder's files were last written; null if there was none
+ * @param secrets replace those in the members' files
+ */
 export async function writeFiles(
   folder: string,
   deployment: Deployed,
   { text }: AppCompose,
   before: Pick<Deployment, "gateway"> | null,
+  secrets: Readonly<Record<string, string>> = {},
 ): Promise<void> {
   await mkdir(folder, { recursive: true });
   await ignoreSecrets(folder, deployment.hosting !== undefined);
@@ -70,7 +74,9 @@ export async function writeFiles(
   for (const name of Object.keys(deployment.members)) {
     const path = join(folder, `${name}.env`);
     const lines = withAllowedVariables(readEnvironmentText(path) ?? "", text);
-    await writeFile(path, fillEnvironment(lines, values, previousGateway), { mode: 0o600 });
+    await writeFile(path, fillEnvironment(lines, values, secrets, previousGateway), {
+      mode: 0o600,
+    });
   }
 }
 
@@ -136,13 +142,15 @@ export function withAllowedVariables(environment: string, appCompose: string): s
   return [kept, kept === "" || kept.endsWith("\n") ? "" : "\n", ...added].join("");
 }
 
-/** Keeps the user's changes and API keys: only empty values, and values that this program wrote, are replaced. */
+/** Keeps the user's changes: apart from `secrets`, only empty values, and values that this program wrote, are replaced. */
 function fillEnvironment(
   environment: string,
   values: Readonly<Record<string, string>>,
+  secrets: Readonly<Record<string, string>>,
   previousGateway: string | null,
 ): string {
   return environment.replace(/^(\w+)=(.*)$/gm, (line, name: string, value: string) => {
+    if (name in secrets) return `${name}=${secrets[name]}`;
     const isReplaceable = value === "" || (name === "GATEWAY_DOMAIN" && value === previousGateway);
     return isReplaceable && name in values ? `${name}=${values[name]}` : line;
   });

@@ -7,6 +7,8 @@ import type { MemberIdentifiers } from "./wallets.ts";
 
 export type DeployOptions = SignerOptions & {
   readonly values: ClusterValues;
+  /** The members' variables that `moveSecrets` has taken out of the values. */
+  readonly secrets?: ClusterValues;
   readonly dir: string;
   /** The chain's URL. If it is empty, the rehearsal starts its own chain. */
   readonly rpc: string;

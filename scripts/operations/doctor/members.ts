@@ -40,6 +40,7 @@ import { checkFiles } from "./files.ts";
 import { checkGrants } from "./grants.ts";
 import { checkOwnSeats, checkSeats, type NamedMember, nameMembers } from "./holders.ts";
 import { checkIntelUpdates, type UpdateSettings } from "./intelUpdates.ts";
+import { checkPublishedSecrets } from "./publishedSecrets.ts";
 import { checkRecovery } from "./recovery.ts";
 import { checkShares } from "./shares.ts";
 import { checkSpeed } from "./speed.ts";
@@ -159,6 +160,7 @@ export async function checkMembers(
     ...results.flatMap(({ diagnoses }) => diagnoses),
     ...(await Promise.all(newcomerChecks)),
     ...others.flat(),
+    ...(await checkPublishedSecrets(measured, timeoutMs)),
     ...weaknesses,
   ];
 }

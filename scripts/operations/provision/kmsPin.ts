@@ -22,7 +22,10 @@ type PinQuery = {
 /** @returns the recorded pin itself if it stays. @throws Error if the endpoints do not confirm a new key */
 export async function chooseKmsPin(
   rpc: Endpoint,
-  options: Pick<DeployOptions, "phala" | "rpc" | "dir" | "record" | "kmsRoot" | "unlocked">,
+  options: Pick<
+    DeployOptions,
+    "phala" | "rpc" | "dir" | "record" | "kmsRoot" | "unlocked" | "secrets"
+  >,
   { deployment, previous, placed }: PinQuery,
 ): Promise<Hosting["pin"]> {
   const recorded = previous?.hosting?.pin;
@@ -33,8 +36,8 @@ export async function chooseKmsPin(
   const kmsCaKey = await read(rpc);
   if (kmsCaKey === recorded?.kmsCaKey) return recorded;
 
-  const { rpc: rpcUrl, dir, kmsRoot, unlocked } = options;
-  const endpoints = { rpcUrl, dir, deployment, isUnlocked: unlocked !== undefined };
+  const { rpc: rpcUrl, dir, secrets, kmsRoot, unlocked } = options;
+  const endpoints = { rpcUrl, dir, secrets, deployment, isUnlocked: unlocked !== undefined };
   // With --kms-root there may be no second endpoint. The named root still decides who gets secrets and who is admitted.
   const problem = kmsRoot === undefined ? await findQuorumProblem(endpoints, kmsCaKey, read) : null;
   if (problem !== null) {

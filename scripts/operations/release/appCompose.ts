@@ -158,46 +158,6 @@ const emptyValueRemedies: Readonly<Record<string, string>> = {
   TLS: "TLS=attested, or TLS=off to let hosts read and change the clients' requests",
 };
 
-const secretRemedies: Readonly<Record<string, string>> = {
-  RPC_URLS: "; write {key} in the URL, and put the key in RPC_KEYS",
-  REPUTATION_RPC_URLS:
-    "; write {key} in the URL, and put the key in RPC_KEYS, after the keys of RPC_URLS",
-  DATABASE_URL: "; put the password in DATABASE_PASSWORD",
-};
-const keyPattern = /[/=](?=[^/?&]*\d)[\w-]{20,}(?=[/?&]|$)/;
-const credentialPattern = new RegExp(`//[^/]*@|${keyPattern.source}`);
-
-/** Lists values that look like secrets, one sentence each. The sentences do not contain the values. */
-export function findSecrets(
-  values: ClusterValues,
-  furtherServices: object = {},
-): readonly string[] {
-  // Certificates and the names of buckets are skipped: they are public, but may look like API keys.
-  const { CLIENT_CA: _, PCCS_CERTIFICATE: __, BACKUP_S3_URL: ___, ...others } = values;
-  const inValues = Object.entries(others).flatMap(([name, value]) =>
-    value.split(",").flatMap((entry, index) => {
-      // A database URL is a secret only if it has a password.
-      const pattern = name === "DATABASE_URL" ? /:[^/:@]+@|[?&]password=[^&]/ : credentialPattern;
-      if (!pattern.test(entry.trim())) return [];
-      const remedy = secretRemedies[name] ?? "";
-      return [
-        `${name}: entry ${index + 1} seems to contain a key, but the file is public${remedy}`,
-      ];
-    }),
-  );
-  const text = JSON.stringify(furtherServices);
-  const urls: readonly string[] = text.match(/\w+:\/\/[^\s"',\\]+/g) ?? [];
-  // A password with `$` is put together when the container starts.
-  const hasPassword = (url: string) => /\/\/[^/@]*:[^/@$]+@|[?&]password=[^$&]/.test(url);
-  // In other URLs, a long word is more often a name, a hash or an address than a key.
-  const rpcUrls = [...text.matchAll(/--rpc(?:=| |",")([^\s"]+)/g)].flatMap(([, list = ""]) =>
-    list.split(","),
-  );
-  return urls.some(hasPassword) || rpcUrls.some((url) => keyPattern.test(url))
-    ? [...inValues, "--with: a URL seems to contain a password or a key, but the file is public"]
-    : inValues;
-}
-
 /**
  * @param values must have passed `findValueProblems`
  * @throws UsageError for an empty value that would drop a default; Error if the template has no line for a value

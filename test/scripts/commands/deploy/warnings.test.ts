@@ -1,4 +1,6 @@
 /** `deploy` names each protection that is missing, before it sends anything. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import * as Value from "ox/Value";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { deployDevelopmentKms } from "../../../../scripts/contracts/kms.ts";
@@ -57,8 +59,6 @@ test.each<readonly [change: object, warning: string | null]>([
   [{ more: ["TLS=off"] }, "hosts can read and change"],
   [{ more: ["--public-logs"] }, "anyone can read the logs"],
   [{ more: ["--compose-hash", "c1".repeat(32)] }, "check it first with `compose-hash"],
-  [{ more: ["DATABASE_URL=postgres://db/x?password=sesame"] }, "DATABASE_URL: entry 1 seems to"],
-  [{ more: ["DATABASE_URL=postgres://me:sesame@db/x"] }, "DATABASE_URL: entry 1 seems to contain"],
 ])("a dry run with %j succeeds, and warns: %s", async (change, warning) => {
   const { code, output, complaint } = await deploy("--dry-run", "--json", ...toArgs(change));
   const { warnings } = JSON.parse(output) as { readonly warnings: readonly string[] };
@@ -83,4 +83,22 @@ test("steps keep the plan's numbers if the owner has to send some of them", asyn
   );
   const [, number] = /^ +(\d+) +fund node1/m.exec(output) ?? [];
   expect(output.match(/\d+(?= done)/g)).toEqual(["1", "2", number]);
+});
+
+test("a deployment by hand writes the database's password into each member's file", async () => {
+  const dir = temporaryFolder();
+  const database = "DATABASE_URL=postgres://me:sesame@db/x";
+  const { code, complaint } = await runCommand([
+    "deploy",
+    "--dir",
+    dir,
+    ...common,
+    "--yes",
+    ...toArgs({}),
+    database,
+  ]);
+  expect([code, complaint]).toEqual([0, ""]);
+  const read = (name: string) => readFileSync(join(dir, name), "utf8");
+  expect(read("node3.env")).toContain("\nDATABASE_PASSWORD=sesame\n");
+  expect(read("deployment.json") + read("app-compose.json")).not.toContain("sesame");
 });

@@ -51,27 +51,30 @@ test.each([
   ["postgres://db/shop?user=ann&password=secret", true],
   ["postgres://db/shop?password=$$SECRET", false],
   ["--rpc=https://one.example/v3/0123456789abcdef0123456789abcdef,https://two.example", true],
-])("the URL %s in a file of --with causes a warning: %s", async (url, isWarned) => {
+])("the URL %s in a file of --with is refused: %s", async (url, isRefused) => {
   const file = `${written}.yaml`;
   await writeFile(
     file,
     `services: { a: { image: "a@sha256:${"ab".repeat(32)}", command: ["${url}"] } }`,
   );
   const { code, complaint } = await run(...release, RPC_URLS, CONTRACT_ADDRESS, "--with", file);
-  expect([code, complaint.includes("seems to contain a password")]).toEqual([0, isWarned]);
-  await rm(written);
+  expect([code, complaint.includes("has a password or a key")]).toEqual([
+    isRefused ? 2 : 0,
+    isRefused,
+  ]);
+  await rm(written, { force: true });
 });
 
-test("a likely API key in the public file causes a warning that does not repeat the key", async () => {
+test("an API key is refused, and neither written nor repeated", async () => {
   const key = "0123456789abcdef0123456789abcdef";
   const urls = `RPC_URLS=https://one.example/v2/{key},https://two.example/v3/${key}`;
   const { code, complaint } = await run(...release, urls, CONTRACT_ADDRESS);
   expect(complaint).toMatch(
-    /^warning: RPC_URLS: entry 2 seems to contain a key, but the file is public;/,
+    /^error: entry 2 of RPC_URLS has a password or a key, .* write \{key\}/,
   );
   expect(complaint).not.toContain(key);
-  expect(code).toBe(0);
-  await rm(written);
+  expect(code).toBe(2);
+  await expect(stat(written)).rejects.toThrow("ENOENT");
 });
 
 test.each<readonly [args: readonly string[], code: number, expected: RegExp]>([
