@@ -39,6 +39,7 @@ export function createLosableValues() {
         valueHash: hashValue(version, storeOptions.sha256),
       }),
     drained: () => null,
+    beginMasking: () => undefined,
     hold: reader.hold,
   };
   return { values, lostKeys, counts, file };

@@ -3,7 +3,7 @@
  * from the number of written sectors whether a client's input matches a secret in the same file.
  *
  * A mask is the key stream of AES-128-CTR under a random key, which is stored beside the data. It hides nothing from
- * a reader of the file, and checksums cover the masked bytes.
+ * a reader of the file, and checksums cover the masked bytes. Large values have their own mask: storeFiles/valueMask.ts.
  */
 import { createCipheriv, randomBytes } from "node:crypto";
 import type { Entry } from "../consensus/state/entry.ts";

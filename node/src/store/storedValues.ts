@@ -49,6 +49,8 @@ export type ValueWriter = Pick<ValueReader, "hold"> & {
    * rejects.
    */
   drained(): Promise<void> | null;
+  /** Call this once a cluster version with masked values is committed. */
+  beginMasking(): void;
 };
 
 export type ValueFile = {

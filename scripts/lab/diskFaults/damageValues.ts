@@ -1,15 +1,17 @@
 /** Damages chosen values in a node's value files, and no others. The node may be running. */
 import { open, readdir } from "node:fs/promises";
 import { join } from "node:path";
+import { toggleValueMask } from "../../../node/src/storage/storeFiles/valueMask.ts";
 import type { Random } from "../../lib/random.ts";
 
 /**
  * Zeroes each value, or flips a bit in it.
+ * @param values salt ‖ value of each
  * @returns the number of copies that were damaged
  */
 export async function damageValues(
   folder: string,
-  values: readonly string[],
+  values: readonly Buffer[],
   random: Random,
 ): Promise<number> {
   let count = 0;
@@ -23,7 +25,7 @@ export async function damageValues(
     );
     if (file === null) continue;
     const bytes = await file.readFile();
-    for (const value of values) {
+    for (const value of [...values, ...values.map(toggleValueMask)]) {
       const offset = bytes.indexOf(value);
       if (offset < 0) continue;
       const flipped = Buffer.of(bytes.readUInt8(offset) ^ 1);

@@ -7,7 +7,7 @@ import type { StagedValues } from "../../../node/src/stateMachine/backup/switchT
 import { FileReader } from "../../../node/src/storage/storeFiles/dataFile.ts";
 import type { Manifest } from "../../../node/src/storage/storeFiles/manifest.ts";
 import { stagedFileName } from "../../../node/src/storage/storeFiles/stagedFiles.ts";
-import { matchesValueHash } from "../../../node/src/storage/storeFiles/valueReader.ts";
+import { decodeValue, matchesValueHash } from "../../../node/src/storage/storeFiles/valueReader.ts";
 import { findVersion, type Keyspace } from "../../../node/src/store/keyspace.ts";
 import {
   noHold,
@@ -83,5 +83,5 @@ function readChecked(version: StoredVersion): Buffer | null {
   const bytes = file.content.readBlocking(offset, sizeInFile(version));
   // Close the file after each read: reading in key order may jump between more files than a process can keep open.
   file.content.close();
-  return matchesValueHash(version, bytes) ? bytes : null;
+  return decodeValue(version, bytes);
 }

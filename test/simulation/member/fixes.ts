@@ -173,6 +173,11 @@ export const fixes: readonly Fix[] = [
         find: "if (matchesValueHash(version, bytes)) found",
         replace: "found",
       },
+      {
+        file: "storage/storeFiles/copyValues.ts",
+        find: "decodeValue(version, stored);",
+        replace: "decodeValue(version, stored) ?? stored;",
+      },
     ],
   },
   {

@@ -6,6 +6,8 @@
  * A round begins when the files are 1.5 times as large as the live values, and moves at most a fifth of the live
  * values. So the files stay below twice the size of the live values. When the disk is short of space, a round begins
  * sooner, and also takes files with little garbage.
+ *
+ * Once values are masked, rounds also take the files with unmasked values, as far as the disk has space to spare.
  */
 import { type Keyspace, visitVersions } from "../../store/keyspace.ts";
 import { type Steps, waitFor } from "../../store/steps.ts";
@@ -38,6 +40,11 @@ export function isCleaningDue(
   );
 }
 
+/** Whether the file should be rewritten with masks now. That must not take the disk below its reserve. */
+export function needsMasks(file: OpenValueFile, spareBytes: number): boolean {
+  return file.hasUnmaskedValues && sizeOnDisk(file) <= spareBytes / 2;
+}
+
 export function measureWaste(files: readonly OpenValueFile[], { fileBytes }: Keyspace): number {
   return files.reduce((sum, file) => sum + sizeOnDisk(file), 0) - fileBytes;
 }
@@ -53,19 +60,23 @@ export type CleaningOptions = {
   /** The free disk space that moved values may use. */
   readonly availableBytes: number;
   readonly spareBytes: number;
+  readonly isMasking: boolean;
 };
 
 /** @returns the files that the keyspace no longer refers to */
 export function* clean(data: Keyspace, options: CleaningOptions): Steps<OpenValueFile[]> {
-  const { values, files, availableBytes, spareBytes } = options;
+  const { values, files, availableBytes, spareBytes, isMasking } = options;
   const shareMax = isUrgent(measureWaste(files, data), spareBytes)
     ? urgentLiveShareMax
     : liveShareMax;
+  const isSparse = (file: OpenValueFile, bytes: number) => bytes < sizeOnDisk(file) * shareMax;
   values.appender.endFile();
   const byFile = yield* groupByFile(data);
   const candidates = files
     .map((file) => ({ file, ...(byFile.get(file) ?? { versions: [], bytes: 0 }) }))
-    .filter(({ file, bytes }) => bytes < sizeOnDisk(file) * shareMax)
+    .filter(
+      ({ file, bytes }) => isSparse(file, bytes) || (isMasking && needsMasks(file, spareBytes)),
+    )
     .sort((a, b) => a.bytes / sizeOnDisk(a.file) - b.bytes / sizeOnDisk(b.file));
   byFile.clear();
   const emptied: OpenValueFile[] = [];
@@ -73,7 +84,11 @@ export function* clean(data: Keyspace, options: CleaningOptions): Steps<OpenValu
   for (const { file, versions, bytes } of candidates) {
     const exceedsRoundLimit = movedBytes > 0 && movedBytes + bytes > data.fileBytes * movedShareMax;
     if (exceedsRoundLimit || (bytes > 0 && movedBytes + bytes > availableBytes)) break;
-    if (!(yield* moveAll(versions, values))) continue;
+    if (!isSparse(file, bytes) && movedBytes + bytes > spareBytes / 2) break;
+    const isEmptied = yield* moveAll(versions, values);
+    // Only unavailable values can be left, and they are no reason for another round.
+    file.hasUnmaskedValues &&= !isMasking;
+    if (!isEmptied) continue;
     emptied.push(file);
     movedBytes += bytes;
   }

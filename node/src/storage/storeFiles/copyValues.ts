@@ -4,6 +4,7 @@
  * A value that this member lacks is written to a file of the sender's name, at the sender's offset. The places of all
  * other values stay empty. So after a restart the sender's index is enough to find what has already arrived.
  */
+import { free } from "../../consensus/state/freeable.ts";
 import { runInTurns } from "../../runtime/lib/runInTurns.ts";
 import type { FetchPiece, FetchValues, OwnState } from "../../runtime/state/storeFiles.ts";
 import { findVersion } from "../../store/keyspace.ts";
@@ -14,7 +15,13 @@ import { isSystemError } from "../faults.ts";
 import { batchesInFileOrder } from "./cleaning.ts";
 import { copyPieces } from "./copyPieces.ts";
 import type { ValueFiles } from "./valueFiles.ts";
-import { getOpenFile, matchesValueHash, type OnValue, readFromMemory } from "./valueReader.ts";
+import {
+  decodeValue,
+  getOpenFile,
+  matchesValueHash,
+  type OnStoredValue,
+  readFromMemory,
+} from "./valueReader.ts";
 import { requestBytesMax } from "./valueRepair.ts";
 import type { PlacedValue, WriteValues } from "./writeValues.ts";
 
@@ -34,7 +41,7 @@ const pieceBytes = 1_048_576;
 /** Fetching this many unneeded bytes between two values is cheaper than another request. */
 const gapBytesMax = 65_536;
 
-type Found = Map<StoredVersion, Uint8Array>;
+type Found = Map<StoredVersion, Omit<PlacedValue, "offset">>;
 
 /**
  * @param files for each of the sender's files, the versions to fetch
@@ -89,12 +96,14 @@ async function collectPiece(
   const found: Found = new Map();
   const listRest = () => piece.filter((version) => !found.has(version));
   function accept(version: StoredVersion, bytes: Uint8Array): boolean {
-    if (matchesValueHash(version, bytes)) found.set(version, bytes);
+    if (matchesValueHash(version, bytes)) found.set(version, { bytes });
     return found.has(version);
   }
 
-  // These are written again too, because a write that failed or was interrupted may be readable but not durable.
-  const keepCopy: OnValue = (version, bytes) => found.set(version, Buffer.from(bytes));
+  // These are written again too, because a write that failed or was interrupted may be readable but not durable. They
+  // keep their bytes, so that a torn write cannot destroy a copy that is durable.
+  const keepCopy: OnStoredValue = (version, _bytes, stored) =>
+    found.set(version, { bytes: Buffer.from(stored), isVerbatim: true });
   await values.reader.readLocal(
     piece.filter(({ offset }) => offset < fileBytes),
     keepCopy,
@@ -107,7 +116,12 @@ async function collectPiece(
   if (bytes === null) return null;
   for (const version of rest) {
     const start = version.offset - first.offset;
-    accept(version, bytes.subarray(start, start + sizeInFile(version)));
+    const stored = bytes.subarray(start, start + sizeInFile(version));
+    const decoded = decodeValue(version, stored);
+    if (decoded === null) continue;
+    const isMasked = decoded !== stored;
+    found.set(version, { bytes: stored, isVerbatim: isMasked });
+    if (isMasked) free(decoded);
   }
   // The sender is asked too, which makes it notice and repair its damage.
   for (const batch of splitIntoBatches(listRest(), requestBytesMax))
@@ -135,7 +149,7 @@ export async function rescueValues(
       for (const version of batch) {
         const text = logged.get(version.valueHash);
         const bytes = text === undefined ? readOwnCopy(own, version) : Buffer.from(text, "latin1");
-        if (bytes !== null && matchesValueHash(version, bytes)) found.set(version, bytes);
+        if (bytes !== null && matchesValueHash(version, bytes)) found.set(version, { bytes });
       }
       await store(found, options);
       await new Promise((resolve) => setImmediate(resolve));
@@ -169,7 +183,8 @@ function readOwnCopy({ data }: OwnState, { key, modRevision }: StoredVersion): U
   const inMemory = version && readFromMemory(version);
   if (inMemory !== null || !(version instanceof StoredVersion)) return inMemory;
   try {
-    return getOpenFile(version).content.readOrThrow(version.offset, sizeInFile(version));
+    const { content } = getOpenFile(version);
+    return decodeValue(version, content.readOrThrow(version.offset, sizeInFile(version)));
   } catch (error) {
     // A bad sector may stay unreadable. After any other error, such as too many open files, the copy may well be intact.
     if (isSystemError(error) && error.code === "EIO") return null;
@@ -181,7 +196,7 @@ function readOwnCopy({ data }: OwnState, { key, modRevision }: StoredVersion): U
 async function store(found: Found, { writeValues, onVerified }: CopyValuesOptions): Promise<void> {
   const [first] = found.keys();
   if (first === undefined) return;
-  const placed = [...found].map(([{ offset }, bytes]): PlacedValue => ({ offset, bytes }));
+  const placed = [...found].map(([{ offset }, value]): PlacedValue => ({ ...value, offset }));
   await writeValues(getOpenFile(first).content.path, placed);
   for (const version of found.keys()) onVerified(version);
 }

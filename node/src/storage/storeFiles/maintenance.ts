@@ -7,9 +7,10 @@ import { runInTurns } from "../../runtime/lib/runInTurns.ts";
 import { filterRetained, type Keyspace } from "../../store/keyspace.ts";
 import { type Steps, waitFor } from "../../store/steps.ts";
 import { type StoredVersion, splitIntoBatches } from "../../store/storedValues.ts";
-import { clean, isCleaningDue, measureWaste } from "./cleaning.ts";
+import { clean, isCleaningDue, measureWaste, needsMasks } from "./cleaning.ts";
 import type { Retention } from "./retention.ts";
 import type { ValueFiles } from "./valueFiles.ts";
+import type { ValueMasking } from "./valueMask.ts";
 
 export type Maintenance = {
   /** @param mayClean false while the files emptied by the last round of cleaning still wait for a snapshot */
@@ -20,6 +21,7 @@ export type Maintenance = {
 
 export type MaintenanceOptions = {
   readonly values: ValueFiles;
+  readonly masking: Readonly<ValueMasking>;
   readonly retention: Pick<Retention, "inUse" | "retire">;
   /** The values that could not be repaired. */
   readonly unavailable: Set<StoredVersion>;
@@ -33,7 +35,7 @@ const retryMs = 5_000;
 const retriedBytesMax = 1_048_576;
 
 export function createMaintenance(options: MaintenanceOptions): Maintenance {
-  const { values, retention, unavailable } = options;
+  const { values, masking, retention, unavailable } = options;
   const tasks = new Map<string, Steps<void>>();
   let scatteredBytes = 0;
   const listFiles = () => [...retention.inUse()].flatMap((name) => values.find(name) ?? []);
@@ -49,7 +51,13 @@ export function createMaintenance(options: MaintenanceOptions): Maintenance {
     const availableBytes = (yield* waitFor(options.readFreeBytes())) / 2;
     const spareBytes = options.spareBytes();
     const wasteBytes = measureWaste(listFiles(), data);
-    const emptied = yield* clean(data, { values, files: listFiles(), availableBytes, spareBytes });
+    const emptied = yield* clean(data, {
+      values,
+      files: listFiles(),
+      availableBytes,
+      spareBytes,
+      isMasking: masking.isOn,
+    });
     for (const { name } of emptied) retention.retire(name);
     scatteredBytes = emptied.length > 0 ? 0 : wasteBytes;
     if (emptied.length > 0) options.onCleaned();
@@ -72,7 +80,10 @@ export function createMaintenance(options: MaintenanceOptions): Maintenance {
   return {
     run(data, mayClean) {
       if (unavailable.size > 0) start("retry", retryUnavailable(data));
-      if (mayClean && isCleaningDue(listFiles(), data, options.spareBytes(), scatteredBytes))
+      if (!mayClean) return;
+      const [files, spareBytes] = [listFiles(), options.spareBytes()];
+      const isMaskingDue = masking.isOn && files.some((file) => needsMasks(file, spareBytes));
+      if (isMaskingDue || isCleaningDue(files, data, spareBytes, scatteredBytes))
         start("clean", cleanOnce(data));
     },
     cancel() {

@@ -58,6 +58,8 @@ const manifestShape = z.object({
   ),
   /** The value files. The index refers to them by their position in this list. */
   values: z.array(z.object({ name, bytes: nonNegativeInt })),
+  /** Set from `secrecyVersion` on. A member that fetches the snapshot masks its values before it can read the state. */
+  masksValues: z.literal(true).optional(),
   /** Releases before 0.6.0 omit it. The state is complete without it, so a later version of it is ignored. */
   deletions: deletionRecord.optional().catch(undefined),
 });

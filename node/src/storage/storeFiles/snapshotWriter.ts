@@ -3,7 +3,11 @@
 import { join } from "node:path";
 import type { Position } from "../../consensus/state/log.ts";
 import type { SealKeys } from "../../runtime/state/storeFiles.ts";
-import { masksVersion, readClusterVersion } from "../../stateMachine/clusterVersion.ts";
+import {
+  masksVersion,
+  readClusterVersion,
+  secrecyVersion,
+} from "../../stateMachine/clusterVersion.ts";
 import { listCompactedDeletions } from "../../store/snapshot.ts";
 import { type Steps, waitFor } from "../../store/steps.ts";
 import { historyBegin, type Moment, type Store } from "../../store/store.ts";
@@ -56,10 +60,12 @@ export function createSnapshotWriter(options: SnapshotWriterOptions): SnapshotWr
       }));
       if (!(yield* waitFor(values.appender.flush()))) return null;
       const files = [...(index.base?.index ?? []), { name, mask: index.mask, pieces }];
+      const masksValues = readClusterVersion(index.store, index.moment) >= secrecyVersion;
       return {
         at: index.moment,
         index: files,
         values: lengths,
+        masksValues: masksValues || undefined,
         deletions: { version: 1, ...deletions },
       };
     } finally {

@@ -9,7 +9,8 @@ import { runInTurns } from "../../runtime/lib/runInTurns.ts";
 import type { StagedFiles } from "../../runtime/state/storeFiles.ts";
 import { readBatch, type StagedBatch } from "../../stateMachine/backup/stagedBatches.ts";
 import type { Steps } from "../../store/steps.ts";
-import { StoredVersion } from "../../store/storedValues.ts";
+import { StoredVersion, sizeInFile } from "../../store/storedValues.ts";
+import { batchesInFileOrder } from "./cleaning.ts";
 import { copyValues } from "./copyValues.ts";
 import type { Manifest } from "./manifest.ts";
 import type { Retention } from "./retention.ts";
@@ -60,6 +61,9 @@ export function createStagedFiles(
     return values.open(stagedFileName(fileNumber), offset + length);
   }
 
+  const listVersions = (batch: StagedBatch) =>
+    new Promise<StoredVersion[]>((resolve) => runInTurns(listStoredVersions(batch, open), resolve));
+
   for (const name of options.unknownFiles)
     if (namePattern.test(name)) keep(Number.parseInt(name, 16));
   return {
@@ -79,13 +83,21 @@ export function createStagedFiles(
       }
     },
     async write(batch, bytes) {
-      await writeValues(open(batch).content.path, [{ offset: batch.offset, bytes }]);
+      const { path } = open(batch).content;
+      for (const versions of batchesInFileOrder(await listVersions(batch))) {
+        const placed = versions.map((version) => {
+          const start = version.offset - batch.offset;
+          return {
+            offset: version.offset,
+            bytes: bytes.subarray(start, start + sizeInFile(version)),
+          };
+        });
+        await writeValues(path, placed);
+      }
       verified.add(batch.revision);
     },
     async copy(batch, fetchPiece) {
-      const versions = await new Promise<StoredVersion[]>((resolve) =>
-        runInTurns(listStoredVersions(batch, open), resolve),
-      );
+      const versions = await listVersions(batch);
       const missing = new Set(versions);
       await copyValues([versions], {
         values,

@@ -30,6 +30,7 @@ import { createSnapshotWriter } from "./snapshotWriter.ts";
 import { createStagedFiles } from "./stagedFiles.ts";
 import { createTransfer, type TransferOptions } from "./transfer.ts";
 import { createValueFiles } from "./valueFiles.ts";
+import type { ValueMasking } from "./valueMask.ts";
 import { createValueRepair } from "./valueRepair.ts";
 import { createWriteValues } from "./writeValues.ts";
 
@@ -130,12 +131,7 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
 
   const files: StoreFiles = {
     staged,
-    values: {
-      accepts: (key, value) => staged.belongsInFile(key, value.length),
-      store: values.store,
-      drained: values.appender.drained,
-      hold: retention.clients.open,
-    },
+    values: createValueWriter(components, staged),
     ...createSnapshotMethods(components),
     read,
     noteRestored: () => switchStore(),
@@ -186,6 +182,21 @@ function openStagedFiles(
     belongsInFile: (key, valueBytes) =>
       valueBytes >= storedBytesMin && !inMemoryKeys.some((keys) => isWithin(key, keys)),
   });
+}
+
+function createValueWriter(
+  { values, retention, masking }: Components,
+  staged: StoreFiles["staged"],
+): StoreFiles["values"] {
+  return {
+    accepts: (key, value) => staged.belongsInFile(key, value.length),
+    store: values.store,
+    drained: values.appender.drained,
+    hold: retention.clients.open,
+    beginMasking() {
+      masking.isOn = true;
+    },
+  };
 }
 
 function createEarlyCheck(
@@ -263,7 +274,8 @@ function createComponents(
   const { directory, retrier, log, count } = options;
   const retention = createRetention(options.durableFiles, onRelease);
   const unavailable = new Set<StoredVersion>();
-  const writeValues = createWriteValues(options.disk);
+  const masking: ValueMasking = { isOn: false };
+  const writeValues = createWriteValues(options.disk, masking);
   const repairs = createValueRepair({
     ...options,
     unavailable,
@@ -271,8 +283,8 @@ function createComponents(
     isAwaited: (version): boolean => scrubber.isAwaited(version),
     onDamageFound: (files): void => scrubber.requestCheck(files),
   });
-  const values = createValueFiles({ ...options, retention, repair: repairs.repair });
-  const shared = { ...options, values, writeValues, retention };
+  const values = createValueFiles({ ...options, retention, masking, repair: repairs.repair });
+  const shared = { ...options, values, writeValues, retention, masking };
   const writer = createSnapshotWriter({ ...shared, onWritten: retrier.createReporter() });
   const room = trackDiskRoom({
     directory,
@@ -320,6 +332,7 @@ function createComponents(
   return {
     room,
     retention,
+    masking,
     values,
     writeValues,
     repairs,

@@ -12,6 +12,7 @@ import { dataFileName, FileReader } from "./dataFile.ts";
 import { isSealed, listFiles, parseManifest, pieceBytesMax, sealManifest } from "./manifest.ts";
 import { createSnapshotCopy, type SnapshotCopyOptions } from "./snapshotCopy.ts";
 import type { ValueFiles } from "./valueFiles.ts";
+import type { ValueMasking } from "./valueMask.ts";
 
 export type Transfer = Pick<StoreFiles, "fetch" | "readPiece"> & {
   /**
@@ -29,6 +30,7 @@ export type TransferOptions = SnapshotCopyOptions & {
   readonly sealKeys: SealKeys;
   readonly listOffered: StoreFilesOptions["listOffered"];
   readonly values: Pick<ValueFiles, "find">;
+  readonly masking: ValueMasking;
   readonly log: Pick<Log, "info" | "error">;
   /** Called with the outcome of writing: null if all writes succeeded. */
   readonly onWritten: (error: NodeJS.ErrnoException | null) => void;
@@ -61,6 +63,7 @@ export function createTransfer(options: TransferOptions): Transfer {
       if (isNew) log.error({ index: at.index }, "the leader's snapshot has no valid seal: refused");
       return null;
     }
+    options.masking.isOn ||= manifest.masksValues === true;
     keptUntilMs = Number.POSITIVE_INFINITY;
     fetched = null;
     const bytes = manifest.values.reduce((sum, file) => sum + file.bytes, 0);

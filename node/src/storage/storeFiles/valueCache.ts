@@ -10,6 +10,8 @@ import { notCached } from "../../store/storedValues.ts";
 export type ValueCache = {
   /** @returns the position of the bytes */
   add(bytes: Uint8Array): number;
+  /** Like `add`, but the caller fills `bytes` at once. */
+  reserve(length: number): { readonly position: number; readonly bytes: Buffer };
   has(position: number): boolean;
   /** @param position a position for which `has` is true */
   read(position: number, start: number, end: number): string;
@@ -22,16 +24,24 @@ export function createValueCache(capacityBytes: number): ValueCache {
   const ring = Buffer.allocUnsafeSlow(capacityBytes);
   const units = Math.floor(capacityBytes / unitBytes);
   let nextPosition = 0;
+
+  function reserve(length: number) {
+    const neededUnits = Math.ceil(length / unitBytes);
+    if (neededUnits > units) return { position: notCached, bytes: Buffer.allocUnsafe(length) };
+    const unitsUntilWrap = units - (nextPosition % units);
+    const position = neededUnits > unitsUntilWrap ? nextPosition + unitsUntilWrap : nextPosition;
+    nextPosition = position + neededUnits;
+    const offset = (position % units) * unitBytes;
+    return { position, bytes: ring.subarray(offset, offset + length) };
+  }
+
   return {
     add(bytes) {
-      const neededUnits = Math.ceil(bytes.length / unitBytes);
-      if (neededUnits > units) return notCached;
-      const unitsUntilWrap = units - (nextPosition % units);
-      const position = neededUnits > unitsUntilWrap ? nextPosition + unitsUntilWrap : nextPosition;
-      nextPosition = position + neededUnits;
-      ring.set(bytes, (position % units) * unitBytes);
-      return position;
+      const reserved = reserve(bytes.length);
+      reserved.bytes.set(bytes);
+      return reserved.position;
     },
+    reserve,
     has: (position) => position >= 0 && position >= nextPosition - units,
     read(position, start, end) {
       const offset = (position % units) * unitBytes;

@@ -11,6 +11,7 @@ import {
   type ValueAppenderOptions,
 } from "./valueAppender.ts";
 import { createValueCache } from "./valueCache.ts";
+import { encodeValue, type ValueMasking } from "./valueMask.ts";
 import {
   type CheckedReader,
   createValueReader,
@@ -39,13 +40,14 @@ export type ValueFiles = {
 export type ValueFilesOptions = Omit<ValueAppenderOptions, "createFile"> &
   Pick<ValueReaderOptions, "repair"> & {
     readonly retention: Pick<Retention, "markInUse" | "clients">;
+    readonly masking: Readonly<ValueMasking>;
   };
 
 /** More than twice the largest value. */
 const cacheBytes = 16_777_216;
 
 export function createValueFiles(options: ValueFilesOptions): ValueFiles {
-  const { directory, retention, repair } = options;
+  const { directory, retention, repair, masking } = options;
   const files = new Map<string, OpenValueFile>();
   const cache = createValueCache(cacheBytes);
   const appender = createValueAppender({ ...options, createFile });
@@ -54,7 +56,15 @@ export function createValueFiles(options: ValueFilesOptions): ValueFiles {
 
   function openSeparately(name: string): OpenValueFile {
     const content = new FileReader(directory, name);
-    return { name, reader: versionReader, content, bytes: 0, bytesAtOpen: 0, isDeleted: false };
+    return {
+      name,
+      reader: versionReader,
+      content,
+      bytes: 0,
+      bytesAtOpen: 0,
+      isDeleted: false,
+      hasUnmaskedValues: false,
+    };
   }
 
   function open(name: string, bytes: number): OpenValueFile {
@@ -73,22 +83,30 @@ export function createValueFiles(options: ValueFilesOptions): ValueFiles {
     return file;
   }
 
+  /** @param bytes salt ‖ value */
+  function append(bytes: Uint8Array) {
+    const appended = appender.append(bytes.length);
+    encodeValue(bytes, appended.bytes, masking.isOn);
+    appended.file.hasUnmaskedValues ||= !masking.isOn;
+    return appended;
+  }
+
   return {
     appender,
     reader,
     store(version, knownHash) {
       const valueBytes = version.value.length;
-      const { file, offset, bytes } = appender.append(saltBytes + valueBytes);
+      const { position, bytes } = cache.reserve(saltBytes + valueBytes);
       bytes.write(version.salt, 0, "latin1");
       bytes.write(version.value, saltBytes, "latin1");
       const valueHash = knownHash ?? toBytes(hash("sha256", bytes, "binary"));
+      const { file, offset } = append(bytes);
       const stored = new StoredVersion(version, { file, offset, valueBytes, valueHash });
-      stored.cachePosition = cache.add(bytes);
+      stored.cachePosition = position;
       return stored;
     },
     move(version, bytes) {
-      const appended = appender.append(bytes.length);
-      appended.bytes.set(bytes);
+      const appended = append(bytes);
       version.file = appended.file;
       version.offset = appended.offset;
     },

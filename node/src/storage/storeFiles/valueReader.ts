@@ -1,5 +1,6 @@
 /** Reads values from their files, and checks each against the hash in memory. */
 import { hash } from "node:crypto";
+import { free } from "../../consensus/state/freeable.ts";
 import {
   needsLoading,
   type StoredVersion,
@@ -12,6 +13,7 @@ import {
 import type { Version } from "../../store/version.ts";
 import type { FileReader } from "./dataFile.ts";
 import type { ValueCache } from "./valueCache.ts";
+import { toggleValueMask } from "./valueMask.ts";
 
 export type OpenValueFile = ValueFile & {
   readonly content: FileReader;
@@ -24,17 +26,22 @@ export type OpenValueFile = ValueFile & {
    * belongs to a replaced store.
    */
   isDeleted: boolean;
+  /** Set when such a value is written or read. The background checks read all values, so each is found in time. */
+  hasUnmaskedValues: boolean;
 };
 
 /** Receives salt ‖ value, as a view that is valid only during the call. */
 export type OnValue = (version: StoredVersion, bytes: Uint8Array) => void;
+
+/** Like `OnValue`. `stored` is the value as its file has it, which is `bytes` itself if it has no mask. */
+export type OnStoredValue = (version: StoredVersion, bytes: Uint8Array, stored: Uint8Array) => void;
 
 export type CheckedReader = Omit<ValueReader, "hold"> & {
   /**
    * Reads only from this member's files.
    * @returns the versions that are damaged or missing there
    */
-  readLocal(versions: readonly StoredVersion[], onValue: OnValue): Promise<StoredVersion[]>;
+  readLocal(versions: readonly StoredVersion[], onValue: OnStoredValue): Promise<StoredVersion[]>;
   /**
    * Like `readLocal`, but repairs damaged values.
    * @returns the versions that no member has supplied
@@ -77,14 +84,14 @@ export function createValueReader(options: ValueReaderOptions): CheckedReader {
 
   async function readLocal(
     versions: readonly StoredVersion[],
-    onValue: OnValue,
+    onValue: OnStoredValue,
   ): Promise<StoredVersion[]> {
     const damaged: StoredVersion[] = [];
     const onDisk: StoredVersion[] = [];
     for (const version of versions) {
-      const bytes = readUnwritten(version);
-      if (bytes === null) onDisk.push(version);
-      else onValue(version, bytes);
+      const stored = readUnwritten(version);
+      if (stored === null) onDisk.push(version);
+      else if (!visitValue(version, getOpenFile(version), stored, onValue)) damaged.push(version);
     }
     const moved: StoredVersion[] = [];
     async function readRun({ file, start, end, parts }: Run): Promise<void> {
@@ -92,9 +99,9 @@ export function createValueReader(options: ValueReaderOptions): CheckedReader {
       const reusedBuffer = end - start <= buffer.length ? buffer : undefined;
       const runBytes = await file.content.read(start, end - start, reusedBuffer);
       for (const { version, offset } of parts) {
-        const bytes = runBytes.subarray(offset - start, offset - start + sizeInFile(version));
-        if (matchesValueHash(version, bytes)) onValue(version, bytes);
-        else (version.file === file ? damaged : moved).push(version);
+        const stored = runBytes.subarray(offset - start, offset - start + sizeInFile(version));
+        if (!visitValue(version, file, stored, onValue))
+          (version.file === file ? damaged : moved).push(version);
       }
       spareBuffers.push(buffer);
     }
@@ -123,10 +130,10 @@ export function createValueReader(options: ValueReaderOptions): CheckedReader {
   /** @returns null if the value is damaged or missing */
   function readBlocking(version: StoredVersion): Buffer | null {
     if (version.cachePosition === unavailable) return null;
-    const unwritten = readUnwritten(version);
-    if (unwritten !== null) return unwritten;
-    const bytes = getOpenFile(version).content.readBlocking(version.offset, sizeInFile(version));
-    return matchesValueHash(version, bytes) ? bytes : null;
+    const stored =
+      readUnwritten(version) ??
+      getOpenFile(version).content.readBlocking(version.offset, sizeInFile(version));
+    return decodeValue(version, stored);
   }
 
   return {
@@ -146,6 +153,36 @@ export function createValueReader(options: ValueReaderOptions): CheckedReader {
     readLocal,
     readWithRepair,
   };
+}
+
+/** @returns false if the value is damaged */
+function visitValue(
+  version: StoredVersion,
+  file: OpenValueFile,
+  stored: Uint8Array,
+  onValue: OnStoredValue,
+): boolean {
+  const bytes = decodeValue(version, stored);
+  if (bytes === null) return false;
+  onValue(version, bytes, stored);
+  if (bytes === stored) file.hasUnmaskedValues = true;
+  else free(bytes);
+  return true;
+}
+
+/**
+ * @param stored the bytes at the version's place in a file
+ * @returns salt ‖ value, which is `stored` itself if it has no mask; null if it is damaged
+ */
+export function decodeValue<Stored extends Uint8Array>(
+  version: StoredVersion,
+  stored: Stored,
+): Stored | Buffer | null {
+  if (stored.length !== sizeInFile(version)) return null;
+  const unmasked = toggleValueMask(stored);
+  if (matchesValueHash(version, unmasked)) return unmasked;
+  free(unmasked);
+  return matchesValueHash(version, stored) ? stored : null;
 }
 
 export function matchesValueHash(version: StoredVersion, bytes: Uint8Array): boolean {

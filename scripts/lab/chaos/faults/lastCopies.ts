@@ -11,8 +11,10 @@ import { statSync } from "node:fs";
 import { join } from "node:path";
 import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { toBytes } from "../../../../node/src/store/bytes.ts";
+import { versionAt } from "../../../../node/src/store/keyspace.ts";
 import { unavailableValueText } from "../../../../node/src/store/storedValues.ts";
 import { pollUntil } from "../../../lib/wait.ts";
+import { readDirectory } from "../../../operations/store/directory.ts";
 import { damageValues } from "../../diskFaults/damageValues.ts";
 import { whilePaused } from "../../faultInjector.ts";
 import { callEtcd } from "../clients/etcd.ts";
@@ -52,8 +54,9 @@ export const lastCopies: Fault = {
     let damaged = 0;
     try {
       await disks.restore(target);
+      const salted = readSaltedValues(testCluster.diskFolder(target));
       for (const node of allNodes) {
-        const doomed = values.filter((_, index) => (index % allNodes.length) + 1 !== node);
+        const doomed = salted.filter((_, index) => (index % allNodes.length) + 1 !== node);
         damaged += await damageValues(testCluster.diskFolder(node), doomed, random);
       }
     } catch (error) {
@@ -77,12 +80,26 @@ export const lastCopies: Fault = {
 async function writeValues(context: FaultContext): Promise<string[]> {
   const round = context.random.integer(0, 2 ** 31);
   const writes = Array.from({ length: valueCount }, async (_, index) => {
-    const key = `${allKeys.key}${String(index).padStart(2, "0")}`;
+    const key = formatKey(index);
     const value = `${key} ${round}`.padEnd(valueBytes, ".");
     await write(context, key, value);
     return value;
   });
   return await Promise.all(writes);
+}
+
+function formatKey(index: number): string {
+  return `${allKeys.key}${String(index).padStart(2, "0")}`;
+}
+
+/** A masked value can be found in a file only with its salt. @param folder that of a stopped node */
+function readSaltedValues(folder: string): Buffer[] {
+  const { data } = readDirectory(folder, true);
+  return Array.from({ length: valueCount }, (_, index) => {
+    const version = versionAt(data, toBytes(formatKey(index)), Number.POSITIVE_INFINITY);
+    if (version === null) throw new Error(`expected ${formatKey(index)} in ${folder}`);
+    return Buffer.from(version.salt + version.value, "latin1");
+  });
 }
 
 /** Writes until every node has taken another snapshot. */

@@ -36,6 +36,7 @@ function createValueFile() {
       return stored;
     },
     drained: () => null,
+    beginMasking: () => undefined,
     hold: reader.hold,
   };
   function damage(): void {

@@ -138,6 +138,7 @@ test.each([
     accepts: () => true,
     store: (version) => new StoredVersion(version, place),
     drained: () => null,
+    beginMasking: () => undefined,
     hold: reader.hold,
   });
   for (const revision of [2, 3]) {

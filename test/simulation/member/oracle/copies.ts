@@ -6,6 +6,7 @@
  * written is already damaged when it deletes the previous one.
  */
 import type { Entry } from "../../../../node/src/consensus/state/entry.ts";
+import { toggleValueMask } from "../../../../node/src/storage/storeFiles/valueMask.ts";
 import { decodeOpenWrites, isSealed, readSealedValues } from "../../../../node/src/store/writes.ts";
 import type { File } from "../system/disk.ts";
 
@@ -71,24 +72,26 @@ export class Copies {
   mustHave(valueHash: string): boolean {
     const content = this.#contents.get(valueHash);
     if (content === undefined) return false;
-    const bytes = Buffer.from(content, "latin1");
+    const unmasked = Buffer.from(content, "latin1");
+    const forms = [unmasked, toggleValueMask(unmasked)];
     if (
       this.#deleted.some(
-        ({ file, before }) => countCopies(file.bytes, bytes) > countCopies(before, bytes),
+        ({ file, before }) => countCopies(file.bytes, forms) > countCopies(before, forms),
       )
     )
       return false;
     for (const event of this.#events.toReversed()) {
       if ("before" in event) {
-        if (countCopies(event.after, bytes) < countCopies(event.before, bytes)) return false;
+        if (countCopies(event.after, forms) < countCopies(event.before, forms)) return false;
       } else if (event.intact.has(valueHash) && this.#durable.has(event.state)) return true;
     }
     return this.#logged.has(valueHash);
   }
 }
 
-function countCopies(file: Buffer, value: Buffer): number {
+function countCopies(file: Buffer, forms: readonly Buffer[]): number {
   let count = 0;
-  for (let at = file.indexOf(value); at >= 0; at = file.indexOf(value, at + 1)) count += 1;
+  for (const value of forms)
+    for (let at = file.indexOf(value); at >= 0; at = file.indexOf(value, at + 1)) count += 1;
   return count;
 }

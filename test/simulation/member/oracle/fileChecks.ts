@@ -1,9 +1,9 @@
 /** Compares the members' stores with the files on their disks. */
-import { hash } from "node:crypto";
 import {
   countIndexBytes,
   parseManifest,
 } from "../../../../node/src/storage/storeFiles/manifest.ts";
+import { decodeValue } from "../../../../node/src/storage/storeFiles/valueReader.ts";
 import { type Keyspace, visitVersions } from "../../../../node/src/store/keyspace.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
 import { StoredVersion, sizeInFile } from "../../../../node/src/store/storedValues.ts";
@@ -152,9 +152,7 @@ export function listVersionsInFiles(data: Keyspace): StoredVersion[] {
 }
 
 export function isOnDisk({ disk }: Machine, version: StoredVersion): boolean {
-  const { file, offset, valueHash } = version;
+  const { file, offset } = version;
   const bytes = disk.files.get(`${dataDirectory}/${file.name}`)?.bytes ?? Buffer.alloc(0);
-  return (
-    hash("sha256", bytes.subarray(offset, offset + sizeInFile(version)), "binary") === valueHash
-  );
+  return decodeValue(version, bytes.subarray(offset, offset + sizeInFile(version))) !== null;
 }

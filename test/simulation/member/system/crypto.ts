@@ -1,8 +1,8 @@
 /** Replaces `node:crypto` for the journal, so that the seed decides its random bytes too. */
-import { createHash, createHmac, hash, timingSafeEqual } from "node:crypto";
+import { createCipheriv, createHash, createHmac, hash, timingSafeEqual } from "node:crypto";
 import { random } from "./scheduler.ts";
 
-export { createHash, createHmac, hash, timingSafeEqual };
+export { createCipheriv, createHash, createHmac, hash, timingSafeEqual };
 
 export function randomFillSync(bytes: Buffer): Buffer {
   for (let at = 0; at < bytes.length; at += 1) bytes[at] = random().integer(0, 255);
