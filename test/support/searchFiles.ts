@@ -1,6 +1,8 @@
 /** Searches the data directory of a running member. */
 import { readdirSync, readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
+import { maskedSuffix, openMask } from "../../node/src/services/content/files.ts";
+import { sha256Chain } from "../../node/src/storage/digest.ts";
 import {
   hasMaskedFormat,
   magics,
@@ -9,6 +11,7 @@ import {
 } from "../../node/src/storage/format.ts";
 import { findNextFrame, frameHeaderBytes } from "../../node/src/storage/frame.ts";
 import { unmaskBlock } from "../../node/src/storage/mask.ts";
+import { readLog } from "../../node/src/storage/recovery.ts";
 import { readSnapshot } from "../../node/src/storage/snapshots.ts";
 import {
   applyPieceMask,
@@ -16,6 +19,14 @@ import {
   listPieces,
   parseManifest,
 } from "../../node/src/storage/storeFiles/manifest.ts";
+import { readIndex } from "../../node/src/storage/storeFiles/readIndex.ts";
+import { toggleValueMask } from "../../node/src/storage/storeFiles/valueMask.ts";
+import { decodeValue } from "../../node/src/storage/storeFiles/valueReader.ts";
+import { emptyKeyspace, visitVersions } from "../../node/src/store/keyspace.ts";
+import { finish } from "../../node/src/store/steps.ts";
+import { StoredVersion, sizeInFile } from "../../node/src/store/storedValues.ts";
+import { readSealedValues } from "../../node/src/store/writes.ts";
+import { listValueFiles } from "../../scripts/operations/store/directoryValues.ts";
 
 export function listAllFiles(directory: string): readonly string[] {
   return readdirSync(directory, { recursive: true, withFileTypes: true })
@@ -36,9 +47,12 @@ export function listFilesWith(directory: string, text: string): readonly string[
   );
 }
 
-/** The file's bytes without their masks, at the same offsets. */
+/** The file's bytes without their masks, at the same offsets, except that an upload loses its key. */
 export function readUnmasked(path: string): Buffer {
   const bytes = readFileSync(path);
+  if (path.endsWith(maskedSuffix))
+    return openMask(bytes.subarray(0, 16), 0).update(bytes.subarray(16));
+  if (path.endsWith(".values")) return unmaskValues(path, bytes);
   const file = path.endsWith(".index") ? findIndexFile(path) : undefined;
   for (const { offset, length } of file === undefined ? [] : listPieces(file))
     applyPieceMask(bytes.subarray(offset, offset + length), file?.mask, offset);
@@ -57,6 +71,30 @@ export function unmaskContent(bytes: Buffer): Buffer {
     unmaskBlock(bytes.subarray(frame.at + frameHeaderBytes, frame.end));
     frame = findNextFrame(bytes, frame.end - 1, header.marker);
   }
+  return bytes;
+}
+
+/** Unmasks in place the values that the snapshot or the log has. Nothing records where any others lie. */
+function unmaskValues(path: string, bytes: Buffer): Buffer {
+  const directory = dirname(path);
+  const { stored, entries } = readLog(directory, sha256Chain);
+  const manifest = stored && parseManifest(stored.snapshot.state);
+  const files = manifest === null ? [] : listValueFiles(directory, manifest);
+  const store = manifest && finish(readIndex(manifest, { directory, files, isBlocking: true }));
+  finish(
+    visitVersions(store?.data ?? emptyKeyspace(), (version) => {
+      if (!(version instanceof StoredVersion) || version.file.name !== basename(path)) return;
+      const place = bytes.subarray(version.offset, version.offset + sizeInFile(version));
+      place.set(decodeValue(version, place) ?? []);
+    }),
+  );
+  for (const { body } of entries)
+    for (const sealed of body.kind === "command" ? readSealedValues(body.payload) : []) {
+      if (sealed === null) continue;
+      const salted = Buffer.from(sealed.salt + sealed.value, "latin1");
+      const offset = bytes.indexOf(toggleValueMask(salted));
+      if (offset >= 0) bytes.set(salted, offset);
+    }
   return bytes;
 }
 

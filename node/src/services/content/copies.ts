@@ -104,6 +104,9 @@ export async function runRepairLoop(context: MemberContext): Promise<never> {
         await fetchCopy(name, context).catch(() => reportHolding(name, false, context));
     }
     for (const [name, file] of allFiles) await repairFile(name, file, context);
+    await maskOneFile(round, context).catch((error: unknown) =>
+      context.warn({ reason: getErrorMessage(error) }, "an uploaded file could not be masked"),
+    );
     if ((round + 1) % roundsPerStrayCheck === 0) {
       await collectStrays(performance.now()).catch((error: unknown) =>
         context.warn({ reason: getErrorMessage(error) }, "unlisted files could not be deleted"),
@@ -111,6 +114,15 @@ export async function runRepairLoop(context: MemberContext): Promise<never> {
     }
     await pause(repairIntervalMs, undefined, { signal: context.signal });
   }
+}
+
+/** Writes one of the files from before masks again. They take turns, so that a damaged file holds up no other. */
+async function maskOneFile(round: number, context: MemberContext): Promise<void> {
+  const unmasked = await context.files.listUnmasked();
+  const names = context.read(({ files }) => unmasked.filter((name) => files.has(name)));
+  const name = names[round % names.length];
+  if (name === undefined) return;
+  await context.files.write(name, await readVerifiedParts(name, context, [context.member]));
 }
 
 /**

@@ -39,6 +39,7 @@ export function createKuboFileStore(url: string): FileStore {
     (await call("pin/ls", { arg: cidSchema.parse(cid), type: "recursive" })).succeeded;
   return {
     has,
+    listUnmasked: async () => [],
     async readPart(cid, offset) {
       // Check first that the file is pinned. Otherwise Kubo would search the whole IPFS network for a missing file.
       if (offset === 0 && !(await has(cid))) return null;

@@ -3,8 +3,9 @@
  * file and reporting it, or while it writes.
  */
 import { rm } from "node:fs/promises";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { listFiles } from "../../lib/folderSize.ts";
+import { maskedSuffix } from "./files.ts";
 import type { MemberContext } from "./table.ts";
 
 /** A restore may bring a file long before its row. */
@@ -15,7 +16,8 @@ export function createStrayCollector(
   context: Pick<MemberContext, "folder" | "read" | "catchUp">,
 ): (nowMs: number) => Promise<void> {
   let straySinceMs = new Map<string, number>();
-  const isStray = (name: string) => !context.read(({ files }) => files.has(name));
+  const isStray = (name: string) =>
+    !context.read(({ files }) => files.has(basename(name, maskedSuffix)));
   return async (nowMs) => {
     const names = (await listFiles(context.folder)).filter(isStray);
     straySinceMs = new Map(names.map((name) => [name, straySinceMs.get(name) ?? nowMs]));

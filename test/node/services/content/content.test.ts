@@ -1,5 +1,6 @@
-import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
+import { mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { deflateRawSync } from "node:zlib";
 import { afterAll, expect, test } from "vitest";
 import { protectServices } from "../../../../node/src/framework/protection.ts";
 import { service, table, value, z } from "../../../../node/src/framework/service.ts";
@@ -11,7 +12,9 @@ import { content } from "../../../../node/src/services/content/index.ts";
 import { signUpload } from "../../../../node/src/services/content/uploaders.ts";
 import { signCall, signerAddress } from "../../../../node/src/services/signed.ts";
 import { workers } from "../../../../node/src/services/workers/index.ts";
+import { secrecyVersion } from "../../../../node/src/stateMachine/clusterVersion.ts";
 import { inMemory } from "../../../../node/src/testing/inMemory.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { fixture } from "../../http/fixture.ts";
 import { start } from "../../http/wire.ts";
@@ -34,6 +37,7 @@ const smuggler = service("smuggler", {
 const cluster = inMemory([content, smuggler, workers]);
 const [a = "", b = "", c = ""] = cluster.cluster.members;
 const at = (member: string) => cluster.at(content, member, () => expect.unreachable("no chain"));
+const openFiles = (folder: string) => createDiskFileStore(folder, () => true);
 const findRoute = (route: string) =>
   content.calls.find((call) => call.route === route) ?? expect.fail();
 const refuse = (status: number, code: string) => {
@@ -100,7 +104,7 @@ test("a file can be read at every member, and survives losing the first copy", a
   const { cid, copies } = await uploadFile(a, bytes);
   expect(copies).toBe(2);
   expect(Buffer.from(await downloadFile(c, cid)).equals(bytes)).toBe(true);
-  await rm(join(at(a).folder, cid));
+  await rm(join(at(a).folder, `${cid}.masked`));
   expect(Buffer.from(await downloadFile(a, cid)).equals(bytes)).toBe(true);
 });
 
@@ -129,7 +133,7 @@ test("a table row cannot point outside the content folder", async () => {
   await writeFile(outside, "kept");
   expect(cluster.call("POST /smuggled", { body: { name: "../precious" } }).status).toBe(204);
   await runDaemonOnce(a);
-  await expect(createDiskFileStore(folder).delete("../precious")).rejects.toThrow("expected a CID");
+  await expect(openFiles(folder).delete("../precious")).rejects.toThrow("expected a CID");
   expect(await readFile(outside, "utf8")).toBe("kept");
   await rm(outside);
 });
@@ -202,7 +206,7 @@ test("an upload over the quota is refused with 413 and is not left on disk", asy
   // Even the smallest file takes as much space as a block.
   cluster.call("POST /taken", { body: fullBytes - 262_143 });
   await expect(uploadFile(a, bytes)).rejects.toThrow("413 content.full");
-  expect(await createDiskFileStore(at(a).folder).has(await computeCid(bytes))).toBe(false);
+  expect(await openFiles(at(a).folder).has(await computeCid(bytes))).toBe(false);
   cluster.call("POST /taken", { body: fullBytes - 262_144 });
   const { cid } = await uploadFile(a, bytes);
   // A file that is stored already takes no more space.
@@ -263,7 +267,7 @@ test("an expired file stays listed until each member that stores it has deleted 
     held: { report: "held", schema: z.any() },
   };
   for (const member of [a, b])
-    await createDiskFileStore(there(member).folder).write(cid, [Buffer.from("for a month")]);
+    await openFiles(there(member).folder).write(cid, [Buffer.from("for a month")]);
   before.report(reports.given, { cid, bytes: 11, copies: 2, seconds: 30 * 86_400 }, [a]);
   before.report(reports.held, { cid, isHeld: true }, [b]);
   await before.advance(40 * dayMs);
@@ -272,9 +276,9 @@ test("an expired file stays listed until each member that stores it has deleted 
     content.daemons.get("tending")?.({ ...there(member), signal: AbortSignal.abort() });
   for (const member of [c, a, a]) await expect(runDaemonThere(member)).rejects.toThrow("aborted");
   expect(known()).toMatchObject([{ cid, holders: [b] }]);
-  expect(await createDiskFileStore(there(a).folder).has(cid)).toBe(false);
+  expect(await openFiles(there(a).folder).has(cid)).toBe(false);
   await expect(runDaemonThere(b)).rejects.toThrow("aborted");
-  expect(await createDiskFileStore(there(b).folder).has(cid)).toBe(false);
+  expect(await openFiles(there(b).folder).has(cid)).toBe(false);
   expect(known()).toEqual([]);
 });
 
@@ -284,9 +288,9 @@ test("a member detects that its copy is corrupt, and fetches another", async () 
   for (const { cid: other } of cluster.call("GET /api/v1/content").body) {
     if (other !== cid) cluster.call("POST /smuggled", { body: { name: other } });
   }
-  await writeFile(join(at(a).folder, cid), "hole");
+  await writeFile(join(at(a).folder, `${cid}.masked`), "hole");
   await runDaemonOnce(a);
-  expect(await readFile(join(at(a).folder, cid), "utf8")).toBe("whole");
+  expect(await openFiles(at(a).folder).readPart(cid, 0)).toEqual(bytes);
 });
 
 test("a download may be larger than the limit on unsent bytes for all clients", async () => {
@@ -304,16 +308,61 @@ test("a member deletes no file because of a wrong wall clock, or before its time
   const at = cluster.at(content, a, () => expect.unreachable("no chain"));
   const bytes = Buffer.from("for a day");
   const cid = await computeCid(bytes);
-  await createDiskFileStore(at.folder).write(cid, [bytes]);
+  await openFiles(at.folder).write(cid, [bytes]);
   const uploadReport = { report: "given", schema: z.any() };
   cluster.report(uploadReport, { cid, bytes: bytes.length, copies: 1, seconds: 86_400 }, [a]);
   async function isKeptBy(member: typeof at): Promise<boolean> {
     const tending = content.daemons.get("tending")?.({ ...member, signal: AbortSignal.abort() });
     await expect(tending).rejects.toThrow("aborted");
-    return createDiskFileStore(at.folder).has(cid);
+    return openFiles(at.folder).has(cid);
   }
   expect(await isKeptBy(at)).toBe(true);
   await cluster.advance(86_400_000);
   expect(await isKeptBy({ ...at, hasPassed: () => false })).toBe(true);
   expect(await isKeptBy(at)).toBe(false);
+});
+
+test("a masked file cannot be compressed, and can be read from any offset", async () => {
+  const folder = temporaryFolder();
+  const bytes = Buffer.alloc(600_000, "guessed ");
+  const cid = await computeCid(bytes);
+  await openFiles(folder).write(cid, [bytes.subarray(0, 7), bytes.subarray(7)]);
+  const stored = await readFile(join(folder, `${cid}.masked`));
+  expect(deflateRawSync(stored).length).toBeGreaterThan(bytes.length);
+  for (const offset of [0, 21, 524_288, 600_000]) {
+    const part = (await openFiles(folder).readPart(cid, offset)) ?? expect.fail();
+    expect(bytes.subarray(offset, offset + 524_288).equals(part)).toBe(true);
+  }
+});
+
+test("a file stays readable for 0.7.0 until the cluster version rises, and is then masked", async () => {
+  const cluster = inMemory([content]);
+  const folder = temporaryFolder();
+  const at = { ...cluster.at(content, a, () => expect.unreachable("no chain")), folder };
+  const bytes = Buffer.from("from before");
+  const cid = await computeCid(bytes);
+  await createDiskFileStore(folder, () => false).write(cid, [bytes]);
+  const row = { cid, bytes: bytes.length, copies: 1, seconds: 86_400 };
+  cluster.report({ report: "given", schema: z.any() }, row, [a]);
+  async function tend(version: number): Promise<void> {
+    const ask = (_: string, request: Uint8Array) => content.answering.run?.(request, context);
+    const context = {
+      ...at,
+      ask,
+      clusterVersion: () => version,
+      signal: AbortSignal.abort(),
+    } as typeof at;
+    await expect(content.daemons.get("tending")?.(context)).rejects.toThrow("aborted");
+  }
+  await tend(secrecyVersion - 1);
+  expect(await readFile(join(folder, cid))).toEqual(bytes);
+  await tend(secrecyVersion);
+  expect(await readdir(folder)).toEqual([`${cid}.masked`]);
+  expect(await openFiles(folder).readPart(cid, 0)).toEqual(bytes);
+});
+
+test("the frozen sample of a masked file opens", async () => {
+  const bytes = Buffer.from("uploaded ".repeat(10));
+  const files = openFiles(join(import.meta.dirname, "../../released/value-mask-1/uploads"));
+  expect(await files.readPart(await computeCid(bytes), 0)).toEqual(bytes);
 });

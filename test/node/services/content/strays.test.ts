@@ -18,7 +18,7 @@ test("a file without a row is deleted after a day, unless the member only lagged
   await mkdir(folder, { recursive: true });
   onTestFinished(() => rm(folder, { recursive: true }));
   const cid = await computeCid([Buffer.from("abc")]);
-  for (const name of [cid, ".partial"]) await writeFile(join(folder, name), "abc");
+  for (const name of [cid, `${cid}.masked`, ".partial"]) await writeFile(join(folder, name), "abc");
   const row = { cid, bytes: 3, copies: 1, seconds: 60, isStrangers: false };
   const collect = createStrayCollector({
     ...context,
@@ -26,7 +26,7 @@ test("a file without a row is deleted after a day, unless the member only lagged
   });
   await collect(0);
   await collect(strayMsMax - 1);
-  expect(await measureFolder(folder)).toBe(6);
+  expect(await measureFolder(folder)).toBe(9);
   await collect(strayMsMax);
-  expect(await listFiles(folder)).toEqual([cid]);
+  expect((await listFiles(folder)).toSorted()).toEqual([cid, `${cid}.masked`]);
 });

@@ -68,3 +68,23 @@ test.each(["right", "wrong"])(
     expect(readFileSync(join(dataDir, "snapshot")).includes(".index")).toBe(false);
   },
 );
+
+test("no file shows a large value or an upload", async () => {
+  const node = await createTestBed(simulator).serve({ SERVICES_ON: "all" });
+  const { dataDir } = node.config;
+  await until(async () =>
+    expect((await node.request("GET /metrics")).text).toMatch(/^dstack_cluster_version\S* 9$/m),
+  );
+  const text = makeText();
+  // The second value fills the block of the first, which is then written.
+  const value = btoa(text.repeat(100));
+  for (const key of ["a", "b"].map(btoa))
+    expect((await node.request("POST /v3/kv/put", { key, value })).status).toBe(200);
+  expect((await node.request("POST /api/v1/content", { text })).status).toBe(200);
+  await node.stop();
+
+  const files = listAllFiles(dataDir);
+  const withText = files.filter((path) => readUnmasked(path).includes(text));
+  expect(new Set(withText.map(getKind))).toEqual(new Set([".segment", ".values", ".masked"]));
+  for (const path of files) expect(readFileSync(path).includes(text), path).toBe(false);
+});
