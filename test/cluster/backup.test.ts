@@ -141,7 +141,10 @@ test("a backup that was taken under load brings everything back, on new machines
   const old = await loseCluster(folder, recipient, receiver.url);
 
   const { cluster, url, client, market } = await start(join(folder, "new"), recipient);
-  const { document } = await restore([old.file, "--identity", keyFile, "--url", url]);
+  const args = [old.file, "--identity", keyFile, "--url", url];
+  // Without its data directory, the cluster is not known to be local.
+  await expect(restore(args)).rejects.toThrow("the backup's signatures must be checked");
+  const { document } = await restore([...args, "--data-dir", cluster.layout.dataDir]);
   type Restored = { notes: string[]; revision: number; backupRevision: number };
   const { notes, revision, backupRevision } = document as Restored;
   for (const loss of ["shop", "c1 is j1", "old job book", "old staking", "old governor"])

@@ -55,7 +55,15 @@ test("a standby restores private state only from a backup that was taken after b
   const folder = temporaryFolder();
   const backUp = (name: string, ...args: string[]) =>
     runCli(["backup", join(folder, name), "--url", getUrl(old), ...args]);
-  const restore = (name: string) => tryCli(["restore", join(folder, name), "--url", getUrl(next)]);
+  const restore = (name: string) =>
+    tryCli([
+      "restore",
+      join(folder, name),
+      "--url",
+      getUrl(next),
+      "--data-dir",
+      next.layout.dataDir,
+    ]);
   expect(await diagnose()).toEqual([]);
   const body = JSON.stringify({ id: "a", content: "secret" });
   const headers = { "content-type": "application/json" };

@@ -20,7 +20,8 @@ export type RestoreOptions = BackupFileOptions & {
 const notes = `
 The cluster must be new and empty, so keep clients away from it until this command has finished. It may have another
 contract, on another chain. The whole file is checked for damage before anything is written, and against its state hash
-before any key is used. With --contract or --roster, which name the old cluster, that hash's signatures are checked too.
+before any key is used. That hash's signatures are checked against the old cluster's --contract or --roster. Only a restore
+into a local cluster may leave both out.
 
 Keys keep their revisions. New revisions begin far above them, and watchers are told to list their keys again. At the
 end, the command names what could not come along.

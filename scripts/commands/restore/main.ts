@@ -2,12 +2,11 @@
 
 import { fetchNewestRecovery } from "../../clusterAccess/awaitedRecovery.ts";
 import { hasCondition } from "../../clusterAccess/conditions.ts";
-import { findLocalCluster } from "../../clusterAccess/find.ts";
+import { findLocalCluster, locateLocalCluster } from "../../clusterAccess/find.ts";
 import { getNamedMembers } from "../../clusterAccess/options.ts";
-import { exitCodes, type Result } from "../../lib/command.ts";
+import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { setProgress } from "../../lib/progress.ts";
-import { printError } from "../../lib/terminal.ts";
 import { type BackupSource, requireBackup } from "../../operations/backup/backupFile.ts";
 import { withSource } from "../../operations/backup/openSource.ts";
 import { withoutPrivateState } from "../../operations/backup/privateState.ts";
@@ -29,12 +28,12 @@ export async function main(args: readonly string[]): Promise<Result> {
   return await withStore(options, (etcd) => {
     setProgress("Checking the file");
     return withSource({ ...options, defersStateHash: true }, async (whole) => {
-      const signerNotes = await checkOrigin(whole, options);
+      await checkOrigin(whole, options);
       const source = options.withoutPrivate ? await withoutPrivateState(whole) : whole;
       const result = await withProgress(source, (onPosition) =>
         restoreSource(etcd, source, { bump, startsOver, onPosition }),
       );
-      return describeResult(source, result, signerNotes);
+      return describeResult(source, result);
     });
   });
 }
@@ -58,7 +57,7 @@ async function recover(options: RestoreOptions): Promise<Result> {
     const result = await withProgress(source, (onPosition) =>
       restoreDeclared(etcd, source, { startsOver: options.startOver, onPosition }),
     );
-    return describeResult(source, result, []);
+    return describeResult(source, result);
   }).finally(etcd.close);
 }
 
@@ -66,24 +65,30 @@ function namesSigners({ contract, roster }: RestoreOptions): boolean {
   return contract !== undefined || roster !== undefined;
 }
 
-/** @returns a note if the signatures were not checked */
+/** Anybody can encrypt a file to the backup key, so only the signatures show where a backup comes from. */
 async function checkOrigin(
   source: RestoreSource | BackupSource,
   options: RestoreOptions,
-): Promise<readonly string[]> {
+): Promise<void> {
   const isAsked = namesSigners(options);
   if (!("header" in source)) {
-    if (!isAsked) return [];
+    if (!isAsked) return;
     throw new Error(`${source.description} has no signatures: leave out --contract and --roster`);
   }
-  if (!isAsked) {
-    const note = `The file says that it is from the contract ${source.header.certified.contract}. Without --contract or --roster, that is not checked.`;
-    // Also before the restore, while the operator can still stop it.
-    printError(`warning: ${note}`);
-    return [note];
-  }
-  requireConfirmed(await checkBackupSigners(source.header, options));
-  return [];
+  if (isAsked) return requireConfirmed(await checkBackupSigners(source.header, options));
+  if (await isLocalTarget(options)) return;
+  throw new UsageError(
+    "nothing was written, because the backup's signatures must be checked: expected the old cluster's --rpc and --contract, or its --roster",
+  );
+}
+
+/** A port on this machine may be `connect` to a real cluster, so the local cluster's own files must list each URL. */
+async function isLocalTarget({ dataDir, ...options }: RestoreOptions): Promise<boolean> {
+  const urls = getNamedMembers(options) ?? [];
+  const found = await Promise.all(
+    urls.map((url) => locateLocalCluster({ dataDir, mustInclude: url })),
+  );
+  return !found.includes(null);
 }
 
 async function withProgress(
@@ -109,9 +114,8 @@ async function withProgress(
 function describeResult(
   { description, counts, sealed, notes: fileNotes, request }: RestoreSource,
   { revision, renumbered, resumedAt, wasFinished, notes: clusterNotes }: RestoreResult,
-  signerNotes: readonly string[],
 ): Result {
-  const notes = [...clusterNotes, ...fileNotes, ...signerNotes];
+  const notes = [...clusterNotes, ...fileNotes];
   const lines = [
     wasFinished
       ? `Nothing was changed: ${description}, was already restored into this cluster.`

@@ -31,6 +31,9 @@ export type RecoveryPlan = {
 /** The file or the contract rules out a recovery. Other errors come from the chain. */
 export class RecoveryRefusal extends Error {}
 
+/** The contract is too old for any recovery, which says nothing against the file. */
+export class RecoveryUnsupported extends RecoveryRefusal {}
+
 const anchorFunction = AbiFunction.fromAbi(membershipAbi, "latestAnchor");
 
 /** @throws RecoveryRefusal, DamageError */
@@ -48,7 +51,7 @@ export async function planRecovery(
   const { header } = file;
   const doubts = await requireOwnBackup(rpc, contract, header);
   if ((await contractRevision(rpc, contract)) < recoveryRevision) {
-    throw new RecoveryRefusal(
+    throw new RecoveryUnsupported(
       "this contract was created by 0.4.0 or earlier, and cannot declare a recovery: restore the backup under a new contract, as in docs/reference/standby.md",
     );
   }

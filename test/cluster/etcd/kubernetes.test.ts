@@ -134,7 +134,7 @@ describe.runIf(isInstalled)("a Kubernetes control plane", { timeout: 900_000 }, 
     const { resourceVersion } = (await list("/api/v1/pods")).metadata;
 
     await cluster.stop();
-    await runCli(["restore", file, "--url", replacement.url]);
+    await runCli(["restore", file, "--data-dir", replacement.dataDir]);
     await replacement.takeOver(urls());
     // The cache forgets the later pods. The others keep their UIDs and resource versions. A controller that has not yet
     // listed all kinds again may replace the later pods, and the garbage collector then deletes the replacements.

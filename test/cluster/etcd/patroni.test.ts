@@ -66,7 +66,7 @@ test("a Patroni database fails over and survives a restore, with one primary and
   const replacement = await startReplacement();
   await waitUntilReplicated(databases);
   await runScript("stop", ["--data-dir", place.dataDir]);
-  await runCli(["restore", file, "--url", replacement.url]);
+  await runCli(["restore", file, "--data-dir", replacement.dataDir]);
   const ask = await signIn(replacement.url);
   const [leaderKey, syncKey] = ["leader", "sync"].map((name) => ({
     key: btoa(`/service/shop/${name}`),

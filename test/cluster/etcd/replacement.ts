@@ -9,6 +9,7 @@ import { startCluster } from "../../../scripts/local/launch.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 
 export type Replacement = {
+  readonly dataDir: string;
   readonly url: string;
   /** Listens on the ports of the old members, and passes their clients on, as `connect` would. */
   takeOver(oldUrls: readonly string[]): Promise<void>;
@@ -21,6 +22,7 @@ export async function startReplacement(): Promise<Replacement> {
   const cluster = await startCluster({ dataDir, nodeCount: 1, basePort });
   onTestFinished(() => cluster.stop());
   return {
+    dataDir,
     url: `http://${host}:${basePort}`,
     async takeOver(oldUrls) {
       for (const url of oldUrls) {

@@ -35,8 +35,9 @@ test("a store of 0.2.0 above both quotas opens as a full store, which can be rea
 
   const backup = join(folder, "backup");
   expectExit(await tryInProcess(["backup", backup, "--url", member.url]), 0);
-  const next = { url: getUrl(await startIn(temporaryFolder(), { nodeCount: 1 }), 0) };
-  expectExit(await tryInProcess(["restore", backup, "--url", next.url]), 0);
+  const restored = await startIn(temporaryFolder(), { nodeCount: 1 });
+  const next = { url: getUrl(restored, 0) };
+  expectExit(await tryInProcess(["restore", backup, "--data-dir", restored.layout.dataDir]), 0);
   for (const prefix of ["small/", "large/"]) {
     const restored = withoutRevisions(await readKeysBelow(next, prefix));
     expect(restored).toEqual(withoutRevisions(selectBelow(keys, prefix)));

@@ -16,6 +16,7 @@ import {
 import {
   planRecovery,
   RecoveryRefusal,
+  RecoveryUnsupported,
   toRecoveryRequest,
 } from "../../../../scripts/operations/recovery/planRecovery.ts";
 import { expectExit } from "../../../support/expectExit.ts";
@@ -112,6 +113,7 @@ test("a recovery refuses a contract that cannot declare one", async () => {
       ? `0x${"00".repeat(32)}`
       : bed.chain.rpc.call(method, params);
   await expectRefusal(plan({}, { name: "old", call }), "cannot declare a recovery");
+  await expect(plan({}, { name: "old", call })).rejects.toBeInstanceOf(RecoveryUnsupported);
 });
 
 test.for(["KMS root", "app's key"])(
