@@ -18,7 +18,7 @@ import { recordPlaceholderRelease } from "../../scripts/operations/deploy/rehear
 import { withSettings } from "../../scripts/operations/release/appCompose.ts";
 import { computeComposeHash } from "../../scripts/operations/release/composeHash.ts";
 import { renderReleaseAppCompose } from "../../scripts/operations/release/machine.ts";
-import { productionImages } from "../../scripts/operations/release/osImages.ts";
+import { productionImages, weakImageHashes } from "../../scripts/operations/release/osImages.ts";
 import type { Facts, Warning } from "../../scripts/operations/verify/audit/facts.ts";
 import { startAnvil } from "../support/anvil.ts";
 import { tryCli } from "../support/commandLine.ts";
@@ -117,7 +117,7 @@ test("a cluster with every protection has one warning, about its owner", async (
   const verify = await startMembers(
     Object.fromEntries(names.map((name) => [name, [...onImage, "--device", name]])),
   );
-  const { facts }: Document = JSON.parse(expectExit(await verify("--json"), 0).stdout);
+  const { facts }: Document = JSON.parse(expectExit(await verify("--json"), 1).stdout);
   const devices = facts.members.flatMap(({ deviceId }) => ["--device", deviceId]);
   await deploy("--no-any-device", ...devices, "--os-image", image.hash);
 
@@ -180,7 +180,7 @@ test("a cluster with every protection has one warning, about its owner", async (
 }, 600_000);
 
 test("verify and doctor report no permissions, another OS image, root scripts and a foreign KMS root", async () => {
-  const { dir, record, files, contract, values, rpc, deploy, startMembers } =
+  const { dir, record, files, contract, values, rpc, rpcUrl, deploy, startMembers } =
     await deployContract("1.0.0");
   const ownHash = computeComposeHash(await readFile(join(dir, "app-compose.json")));
   const withoutPassword = await renderReleaseAppCompose(
@@ -201,7 +201,7 @@ test("verify and doctor report no permissions, another OS image, root scripts an
   await waitForReceipt(rpc, hash as `0x${string}`, patienceMs);
 
   const lenient = await verify("--json");
-  expect(lenient.code).toBe(0);
+  expect(lenient.code).toBe(1);
   const { warnings }: Document = JSON.parse(lenient.stdout);
   expect(warnings.map(({ found }) => found)).toEqual(
     expect.arrayContaining(
@@ -216,10 +216,13 @@ test("verify and doctor report no permissions, another OS image, root scripts an
     ),
   );
 
-  const strict = await verify("--strict");
-  expect(strict.code).toBe(1);
-  expect(strict.stdout).toContain(
-    `\nNOT verified: all 3 members pass, but --strict refuses ${warnings.length} warnings.\n`,
+  const root = ["--root", verify.machines.attestationRoot];
+  const connectArgs = [contract, "--rpc", rpcUrl, ...root, "--port", `${await freePort()}`];
+  expectExit(await tryCli(["connect", ...connectArgs]), 1, "there is no ROOT_PASSWORD");
+  expectExit(
+    await tryCli(["logs", "node1", "--dir", dir, ...root], { ETCDCTL_PASSWORD: "secret" }),
+    1,
+    "the password was not sent",
   );
 
   await fetch(`${values.PCCS_URL}/faults`, { method: "POST", body: '["early-out-of-date"]' });
@@ -241,7 +244,7 @@ test("connect --strict serves only while the cluster has no weakness, and an out
   const verify = await startMembers(
     Object.fromEntries(names.map((name) => [name, [...onImage, "--device", name]])),
   );
-  const { facts }: Document = JSON.parse(expectExit(await verify("--json"), 0).stdout);
+  const { facts }: Document = JSON.parse(expectExit(await verify("--json"), 1).stdout);
   const devices = facts.members.flatMap(({ deviceId }) => ["--device", deviceId]);
   await deploy("--no-any-device", ...devices, "--os-image", image.hash);
   // No search for events reaches the contract's creation, and the first provider never responds.
@@ -292,7 +295,10 @@ test("connect --strict serves only while the cluster has no weakness, and an out
     skippedMs += 300_000;
     return (await reverify([])).members.length;
   }
-  async function send(name: "addComposeHash" | "removeComposeHash", hash: string): Promise<void> {
+  async function send(
+    name: `${"add" | "remove"}${"Compose" | "OsImage"}Hash`,
+    hash: string,
+  ): Promise<void> {
     const data = AbiFunction.encodeData(membershipAbi, name, [hash as `0x${string}`]);
     const sent = await rpc.call("eth_sendTransaction", [{ from: owner, to: contract, data }]);
     await waitForReceipt(rpc, sent as `0x${string}`, patienceMs);
@@ -304,6 +310,19 @@ test("connect --strict serves only while the cluster has no weakness, and an out
   await expect.poll(countTrusted, patience).toBe(0);
   await send("removeComposeHash", foreignHash);
   await expect.poll(countTrusted, patience).toBe(3);
+
+  const lenient = await verifyMembers(
+    parseConnectOptions(strict.filter((arg) => !["--strict", "--kms", kms].includes(arg))),
+  );
+  async function countLenientlyTrusted(): Promise<number> {
+    skippedMs += 300_000;
+    return (await lenient.reverify([])).members.length;
+  }
+  const [weakImage = "0x"] = weakImageHashes;
+  await send("addOsImageHash", weakImage);
+  await expect.poll(countLenientlyTrusted, patience).toBe(0);
+  await send("removeOsImageHash", weakImage);
+  await expect.poll(countLenientlyTrusted, patience).toBe(3);
 
   // A repeated verification and its audit each read the contract's views in one call.
   const methods: string[] = [];

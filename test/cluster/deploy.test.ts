@@ -116,7 +116,10 @@ test("deploying a release starts three members that serve requests and pass veri
     run("doctor", "--dir", deployment),
   ]);
   expect(third).toMatchObject({ code: 0, stdout: "No transactions are needed.\n" });
-  expect(verified).toMatchObject({ code: 0, stderr: "" });
+  expect(verified).toMatchObject({
+    stdout: expect.stringContaining("all 3 members pass"),
+    stderr: "",
+  });
   expect(diagnosis).toMatchObject({ code: 0, stderr: "" });
   // A busy machine may cause warnings about speed.
   const speedLine = /^\w+ +node\d: (speed|disk|links|event loop|elections) .*\n/gm;

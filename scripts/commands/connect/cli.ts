@@ -8,7 +8,6 @@ import { newCommand } from "../../lib/command.ts";
 import { groupOptions, type OptionGroups } from "../../lib/optionGroups.ts";
 import type { IdentityFiles } from "../../operations/connect/identity.ts";
 import type { ConnectOptions } from "../../operations/connect/options.ts";
-import { findPlaintextProblem } from "../../operations/connect/rpcQuorum.ts";
 import type { AuditSources } from "../../operations/verify/audit/audit.ts";
 import {
   attestationFlags,
@@ -51,8 +50,9 @@ the app a role. Write its options into the measured Compose file, and never take
 With --namespace too, all keys of etcd's API are the app's private ones, so the program needs no prefix and no login.
 It takes no value: the members add the app's prefix, and remove it again.
 
-With --strict it opens its port only if the cluster has no weakness, and cuts all connections while it has one later.
-In place of a record of releases, --compose-hash can name each file that you trust.
+It opens its port only if \`verify\` finds no error, such as a weak OS image, and cuts all connections while there is one.
+With --strict it also refuses each warning. In place of a record of releases, --compose-hash can then name each file
+that you trust.
 
 After a recovery, which rolls the cluster back to a backup, it logs a warning and moves to the new members. With
 --max-recoveries 0 it forwards nothing instead.
@@ -106,14 +106,9 @@ export function parseConnectOptions(args: readonly string[]): ConnectOptions {
     connect.error("error: --agent requires --own or --attest, which are for use inside a CVM");
   }
   const identity = cert === undefined || key === undefined ? null : { cert, key };
-  const verifyOptions = readVerifyOptions(connect);
-  // The host of a CVM could show the sidecar a contract of its own. Released options only get a warning.
-  const plaintextProblem =
-    namespace || verifyOptions.strict ? findPlaintextProblem(verifyOptions) : null;
-  if (plaintextProblem !== null) connect.error(`error: --rpc: ${plaintextProblem}`);
   // A quorum is enough: one member that is down must not cut clients off from the other members.
   return {
-    ...verifyOptions,
+    ...readVerifyOptions(connect),
     audit: readAuditSources(connect),
     recoveriesMax,
     metrics,
@@ -178,7 +173,11 @@ export function command(): Command {
       "A local proxy: verifies a cluster's members, and forwards connections to their enclaves.",
     notes,
     examples: [
-      ["connect 0x… --rpc https://eth.example", "then: etcdctl get greeting"],
+      ["connect 0x…", "for the cluster in deployment/; then: etcdctl get greeting"],
+      [
+        "connect 0x… --rpc https://a.example,https://b.example,https://c.example",
+        "for another cluster",
+      ],
       ["connect --root dev --port 2400", "for the local cluster, after `start --tls`"],
       [
         "connect 0x… --rpc … --attest --namespace",
@@ -190,12 +189,13 @@ export function command(): Command {
     ],
     exitMeanings: [
       "stopped",
-      "no quorum passed verification, --strict or --max-recoveries refused the cluster, or the chain is unreachable",
+      "no quorum passed verification, the cluster is unsafe, --strict or --max-recoveries refused it, or the chain is unreachable",
     ],
   });
-  withVerifyOptions(connect, "a majority")
-    .option("--rpc-plaintext", "trust RPC endpoints on other machines that have no TLS")
-    .option("--strict", "forward nothing while `verify --strict` would find a weakness");
+  withVerifyOptions(connect, "a majority").option(
+    "--strict",
+    "forward nothing while `verify --strict` would warn",
+  );
   withAuditOptions(connect)
     .option(
       "--max-recoveries <count>",

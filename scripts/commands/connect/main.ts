@@ -4,10 +4,11 @@ import { host } from "../../clusterAccess/ports.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { setProgress, stopProgress } from "../../lib/progress.ts";
 import { stopRequested } from "../../lib/stopRequested.ts";
+import { withRpcEndpoints } from "../../operations/verify/rpcEndpoints.ts";
 import { parseConnectOptions } from "./cli.ts";
 
 export async function main(args: readonly string[]): Promise<Result> {
-  const options = parseConnectOptions(args);
+  const options = await withRpcEndpoints(parseConnectOptions(args));
   const { port, ownNode: own } = options;
   const url = `http://${host}:${port}`;
   const buildResult = (text: string): Result => ({

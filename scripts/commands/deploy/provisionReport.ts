@@ -1,6 +1,6 @@
 /** The texts of `deploy --phala` and `deploy --vmm`. */
 
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { columns } from "../../lib/columns.ts";
 import { shellWord } from "../../lib/shellWord.ts";
 import { union } from "../../operations/deploy/chooseDeployment.ts";
@@ -129,6 +129,9 @@ export function formatClosing(
   const { dir, root } = options;
   const [password, backupKey] = [join(dir, fileNames.rootPassword), join(dir, fileNames.backupKey)];
   const user = hasPassword ? `"root:$(cat ${shellWord(password)})"` : "root";
+  const { RPC_URLS = "" } = deployment.values;
+  // `connect` finds the members' endpoints only in the default folder.
+  const rpcOption = resolve(dir) === resolve("deployment") ? "" : ` --rpc ${shellWord(RPC_URLS)}`;
   const rootOption = root === undefined ? "" : ` --root ${shellWord(root)}`;
   const unusedLines = unused.map(
     ({ id, machine }) =>
@@ -146,7 +149,7 @@ export function formatClosing(
   return [
     ...leftOver,
     `The cluster ${deployment.contract} serves. To use it, run this, and then curl or etcdctl in another terminal:`,
-    `  npx dstack-cluster connect ${deployment.contract} --rpc ${formatRpc(options.rpc)}${rootOption}`,
+    `  npx dstack-cluster connect ${deployment.contract}${rpcOption}${rootOption}`,
     "  curl http://127.0.0.1:2379/status",
     `  etcdctl --user=${user} get greeting`,
     `Keep ${dir}, which upgrades need. If it has ${backupKey.slice(dir.length + 1)}, copy that to a safe place: no backup opens without it.`,
@@ -156,14 +159,6 @@ export function formatClosing(
 
 function listStopped({ existing }: ProvisionPlan): readonly string[] {
   return existing.filter(({ cvm }) => cvm.state === "stopped").map(({ name }) => name);
-}
-
-/** A URL with more than a host may hold an API key, so it is not printed. */
-function formatRpc(rpc: string): string {
-  const { ETH_RPC_URL } = process.env;
-  if (ETH_RPC_URL === rpc) return '"$ETH_RPC_URL"';
-  const { href, origin } = new URL(rpc);
-  return href === `${origin}/` ? shellWord(origin) : "YOUR_RPC_URL";
 }
 
 function findRunEffects({ chain, run, formerImages, outdated }: ProvisionPlan) {

@@ -18,7 +18,8 @@ import { auditCluster } from "../../operations/verify/auditCluster.ts";
 import type { VerifyOptions } from "../../operations/verify/options.ts";
 import {
   formatReport,
-  isAccepted,
+  isGenuine,
+  listFatalWarnings,
   memberName as nameInReport,
   type Report,
   reportToJson,
@@ -55,19 +56,31 @@ export async function verifyCluster(progress: Progress, holders: Holders): Promi
     later: listLaterSteps(progress.chain),
     verification: reportToJson(report),
   };
-  if (!isAccepted(report) || (hasOthers && !checkEachMember(progress, report, own)))
+  if (!isGenuine(report) || (hasOthers && !checkEachMember(progress, report, own)))
     return {
       exitCode: exitCodes.failure,
       document: { ...verified, error: "the cluster fails verification: do not use it" },
     };
   const password = readSecret(dir, fileNames.rootPassword);
-  if (!hosting.hasServed && recovery === undefined)
+  const isUnsafe = listFatalWarnings(report).length > 0;
+  if (!isUnsafe && !hosting.hasServed && recovery === undefined)
     printLine(`\n${await tryFirstKey(plan, report, password)}`);
   await saveHosting(progress, { hasServed: true });
   const unused = (await rollout.provider.listCvms(rollout.contract)).filter(({ id }) =>
     rollout.members.every((name) => hosting.members[name]?.cvm !== id),
   );
   await finishRecovery(dir);
+  // This run may be one step of the repair, so it has recorded its progress, and names the next steps.
+  if (isUnsafe)
+    return {
+      exitCode: exitCodes.failure,
+      document: { ...verified, error: "the cluster is unsafe: fix the errors before you use it" },
+      text: [
+        "",
+        "This run's changes are made, but the cluster is unsafe. Fix the errors above.",
+        ...progress.chain.later,
+      ].join("\n"),
+    };
   const publicUrls = await tryPublicUrls(progress, report);
   const url = publicUrls.find(({ responseCount }) => responseCount > 0)?.url;
   const curls = url === undefined ? [] : formatCurlCommands(deployment, url);

@@ -12,6 +12,7 @@ import {
   repeatedRpcOption,
   toMilliseconds,
   withAttestationOptions,
+  withPlaintextOption,
 } from "../shared/verifyOptions.ts";
 
 type OwnOptions = {
@@ -53,10 +54,12 @@ export function command(): Command {
     .option("--dir <folder>", "the folder written by `deploy`", folder, "deployment");
   const rpc = repeatedRpcOption("a majority").default([], "the members' own");
   return groupOptions(
-    withAttestationOptions(withClusterOptions(logs, { url: null, cluster: null, rpc })),
+    withAttestationOptions(
+      withPlaintextOption(withClusterOptions(logs, { url: null, cluster: null, rpc })),
+    ),
     {
       Lines: ["--tail", "--follow", "--raw"],
-      Cluster: ["--dir", "--rpc", "--contract", "--data-dir", "--compose"],
+      Cluster: ["--dir", "--rpc", "--rpc-plaintext", "--contract", "--data-dir", "--compose"],
       Attestation: attestationFlags,
     },
   );

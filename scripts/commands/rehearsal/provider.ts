@@ -281,7 +281,7 @@ async function keepRehearsal(
     "In each other terminal, first run:",
     `  . ${shellWord(script)}`,
     "There the commands of docs/dstack.md and the other guides work on the rehearsal, for example:",
-    '  npx dstack-cluster verify "$CONTRACT" --rpc "$ETH_RPC_URL"',
+    '  npx dstack-cluster verify "$CONTRACT"',
     `  npx dstack-cluster deploy ${formatProvider(options.vmm ?? [])} --account operator --release "$RELEASE"`,
   ].join("\n");
 }

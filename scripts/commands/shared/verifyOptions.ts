@@ -73,17 +73,27 @@ export function toMilliseconds<Options extends TimesInSeconds>({
 
 /** The options that select a cluster and its attestation policy. */
 export function withVerifyOptions(command: Command, rpcQuorum = "all"): Command {
-  const rpc = repeatedRpcOption(rpcQuorum).default([], "the local cluster's");
+  const rpc = repeatedRpcOption(rpcQuorum).default(
+    [],
+    "those of the local cluster, or of the cluster in deployment/",
+  );
   command.argument(
     "[target]",
     "the same as --url or --contract. A node's URL also needs a contract to verify against",
   );
-  return withAttestationOptions(withClusterOptions(command, { rpc }));
+  return withAttestationOptions(withPlaintextOption(withClusterOptions(command, { rpc })));
+}
+
+export function withPlaintextOption(command: Command): Command {
+  return command.option(
+    "--rpc-plaintext",
+    "trust RPC endpoints on other machines that have no TLS",
+  );
 }
 
 export function repeatedRpcOption(rpcQuorum: string): Option {
   return rpcOption(
-    `an RPC endpoint of the chain; if repeated, ${rpcQuorum} must agree. {key} stands for the next key in RPC_KEYS`,
+    `the chain's RPC endpoints at two or more providers, of which ${rpcQuorum} must agree; one on this machine is enough. {key} stands for the next key in RPC_KEYS`,
   ).argParser(collectHttpUrls);
 }
 

@@ -50,7 +50,7 @@ function collectOperationIds(text: string, previous: readonly Hex[] = []): reado
 }
 
 const optionGroups: OptionGroups = {
-  "Finding the cluster": clusterFlags,
+  "Finding the cluster": [...clusterFlags, "--rpc-plaintext"],
   "The verdict": ["--strict", "--min-delay", "--acknowledge", "--quorum", "--verbose"],
   "Accepted quotes": attestationFlags,
   "What you trust": auditFlags,
@@ -61,20 +61,21 @@ export function command(): Command {
     name: "verify",
     description:
       "Checks every member of a cluster against the contract, without trusting any node. " +
-      "Then it lists what you still trust, and warns of each weakness.",
+      "It fails if a host or a stranger can read or lose data, and lists what you still trust.",
     examples: [
       ["verify --root dev", "the cluster on this machine, with simulated quotes"],
-      ["verify 0x… --rpc https://eth.example", "another cluster, by its contract"],
+      ["verify 0x…", "the cluster in deployment/, through its members' RPC endpoints"],
+      ["verify 0x… --rpc https://a.example,https://b.example", "another cluster, by its contract"],
       [
         "verify https://node.example --contract 0x… --rpc …",
         "another cluster, through one of its nodes",
       ],
-      ["verify 0x… --rpc … --strict", "also fails on any weakness"],
+      ["verify 0x… --rpc … --strict", "also fails on any warning"],
       ["verify 0x… --rpc … --min-delay 2d", "also fails if the owner has scheduled a change"],
     ],
     exitMeanings: [
       "every member passes",
-      "a member failed, --strict found a weakness, --min-delay failed, or the chain is unreachable",
+      "a member failed, the cluster is unsafe, --strict found a warning, --min-delay failed, or the chain is unreachable",
     ],
   });
   withAuditOptions(withVerifyOptions(verify))

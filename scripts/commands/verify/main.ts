@@ -3,16 +3,17 @@ import { exitCodes, type Result } from "../../lib/command.ts";
 import { setProgress } from "../../lib/progress.ts";
 import { auditCluster } from "../../operations/verify/auditCluster.ts";
 import { formatReport, isAccepted, reportToJson } from "../../operations/verify/report.ts";
+import { withRpcEndpoints } from "../../operations/verify/rpcEndpoints.ts";
 import { parseVerifyOptions } from "./cli.ts";
 
 /**
  * The exit code is 0 if every member (with `--quorum`, a quorum of members) passes every check. It is 1 if verification
- * fails, `--strict` finds a warning, `--min-delay` fails, or the chain is unreachable, and 2 for wrong usage.
+ * fails, the audit finds a fatal weakness, `--strict` finds a warning, `--min-delay` fails, or the chain is unreachable, and 2 for wrong usage.
  */
 export async function main(args: readonly string[]): Promise<Result> {
   const { options, sources, delayPolicy } = parseVerifyOptions(args);
   setProgress("Verifying the members against the contract");
-  const report = await auditCluster(options, sources, delayPolicy);
+  const report = await auditCluster(await withRpcEndpoints(options), sources, delayPolicy);
   const exitCode = isAccepted(report) ? exitCodes.success : exitCodes.failure;
   return { exitCode, document: reportToJson(report), text: formatReport(report) };
 }

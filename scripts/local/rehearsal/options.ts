@@ -1,7 +1,9 @@
 /** Changes a deployment's options so that simulated machines can run it, without contacting anything outside. */
+
+import { isLoopback } from "../../../node/src/config/rpcUrls.ts";
 import { hashPassword } from "../../../node/src/http/etcd/passwords.ts";
-import { isThisMachine } from "../../../node/src/services/deployments/urls.ts";
 import { host, nodeCountMax } from "../../clusterAccess/ports.ts";
+import { UsageError } from "../../lib/command.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
 import { getDeviceId, osImageHash } from "./kms.ts";
 
@@ -45,6 +47,9 @@ export async function adaptOptions(
   { names, pccsPort, rootPassword }: Surroundings,
 ): Promise<DeployOptions> {
   const { rpc, values, anyDevice, device, osImage } = options;
+  // `verify` and `connect` do not rely on a single remote endpoint.
+  if (!isLoopback(rpc))
+    throw new UsageError("--rpc: expected an anvil on this machine for a rehearsal");
   const usable = Object.entries(values).filter(
     // An empty value stays, so that the rehearsal refuses it as the deployment would.
     ([name, value]) => value === "" || !unusableValues.includes(name),
@@ -53,12 +58,11 @@ export async function adaptOptions(
     ...options,
     prune: false,
     device: anyDevice === true ? device : [...device, ...names.map(getDeviceId)],
-    osImage: osImage.length === 0 ? [] : [...osImage, osImageHash],
+    osImage: [...osImage, osImageHash],
     values: {
       ROOT_PASSWORD: await hashPassword(rootPassword),
       ...Object.fromEntries(usable),
       RPC_URLS: rpc,
-      ...(isThisMachine(rpc) ? {} : { RPC_PLAINTEXT: "allowed" }),
       PCCS_URL: `http://${host}:${pccsPort}`,
     },
   };

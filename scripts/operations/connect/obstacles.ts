@@ -12,6 +12,7 @@ import { withCombinedViews } from "../../../node/src/chain/endpoints/combinedVie
 import { readWithQuorum } from "../../../node/src/chain/endpoints/quorumRead.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { withSharedBlockReads } from "../../../node/src/chain/endpoints/sharedBlockReads.ts";
+import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import type {
   Admission,
   AppVersion,
@@ -31,7 +32,6 @@ import { parseQuote } from "../../../node/src/tee/quote/quote.ts";
 import { proveWorkload } from "../../../node/src/tee/workload.ts";
 import { findLocalDefaults, resolveTarget, resolveVerifyTarget } from "../verify/findTarget.ts";
 import type { VerifyOptions } from "../verify/options.ts";
-import { chooseRpcQuorum } from "./rpcQuorum.ts";
 
 export type OwnWorkload = AppVersion & Machine & { readonly kmsRoot: string };
 
@@ -102,7 +102,7 @@ async function openContracts(options: VerifyOptions, agent: string | undefined) 
   const { contract } = target;
   const workload = await inspectOwnWorkload(agent, contract);
   const endpoints = target.endpoints.map((rpc) => withCombinedViews(withSharedBlockReads(rpc)));
-  const quorum = chooseRpcQuorum(options, endpoints.length);
+  const quorum = quorumSize(endpoints.length);
   const chain = { endpoints, quorum, contract, newestBlockNumber: () => 0n };
   const readAdmission = createAdmissionReader(chain);
   const readVersionStatus = createVersionStatusReader(chain);

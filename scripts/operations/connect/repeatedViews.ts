@@ -1,5 +1,5 @@
 /**
- * Saves RPC calls in `connect --strict`. Its audit calls about a dozen of the contracts' views one after another, and
+ * Saves RPC calls in `connect`. Its audit calls about a dozen of the contracts' views one after another, and
  * providers charge for each call. But each audit calls nearly the same views as the one before.
  *
  * So an audit records its views, and the next audit begins by reading all of them in one call at the newest block. A view

@@ -20,9 +20,9 @@ import type { ConnectOptions } from "./options.ts";
 import { createOwnResponses } from "./ownResponses.ts";
 import { countRecoveries } from "./recoveryGuard.ts";
 import { regularEveryMs } from "./schedule.ts";
-import type { StrictCheck, StrictVerdict } from "./strict.ts";
 import { type Member, openTunnel, type Reverify, type TrustedMembers } from "./tunnel.ts";
 import { addViewDeadline, type ConnectReport, createVerifier, type Verifier } from "./verifier.ts";
+import { createWeaknessCheck, type WeaknessCheck, type WeaknessVerdict } from "./weaknesses.ts";
 
 /** Time between two verifications while a member fails verification, or the chain cannot be read. */
 export const retryMs = 30_000;
@@ -67,7 +67,7 @@ export function verifyMembers(options: MemberVerifyOptions): Promise<VerifiedClu
 
 /**
  * @returns a function that may be called until it succeeds. It throws UsageError; Error unless a quorum passes, a member
- * has an attested TLS key, and neither `--strict` nor `--max-recoveries` refuses the cluster.
+ * has an attested TLS key, and neither the audit nor `--max-recoveries` refuses the cluster.
  */
 export function createMemberVerifier(
   options: MemberVerifyOptions,
@@ -76,7 +76,7 @@ export function createMemberVerifier(
     verify = createVerifier(options),
   }: { readonly needsPinnedContract?: boolean; readonly verify?: Verifier } = {},
 ): () => Promise<VerifiedCluster> {
-  const strictCheck = loadStrictCheck(options);
+  const checkWeaknesses = createWeaknessCheck(options, options.audit ?? null);
   return async () => {
     const first = await verify();
     const report = await nameFailures(first);
@@ -88,14 +88,13 @@ export function createMemberVerifier(
     if (trusted.members.length === 0) {
       throw new Error("no member has an attested TLS key: expected nodes with TLS=attested");
     }
-    const checkStrictly = await strictCheck;
-    const { refusal } = await checkStrictly({ ...first, ...report });
+    const { refusal } = await checkWeaknesses({ ...first, ...report });
     if (refusal !== null) throw new Error(refusal);
     return {
       summary: formatSummary(report),
       contract: report.target.contract,
       trusted,
-      ...followCluster({ ...first, ...report }, options, verify, checkStrictly),
+      ...followCluster({ ...first, ...report }, options, verify, checkWeaknesses),
     };
   };
 }
@@ -104,7 +103,7 @@ function followCluster(
   first: ConnectReport,
   options: MemberVerifyOptions,
   verify: Verifier,
-  checkStrictly: StrictCheck,
+  checkWeaknesses: WeaknessCheck,
 ): Pick<VerifiedCluster, "reverify" | "findOutage" | "listDeadlines"> {
   const logChange = createChangeLog(first);
   let last = first;
@@ -136,8 +135,8 @@ function followCluster(
       setOutage(describeOutage(report));
       return verified;
     }
-    const audit: StrictVerdict =
-      excess === null ? await checkStrictly(report) : { refusal: excess, isCurrent: true };
+    const audit: WeaknessVerdict =
+      excess === null ? await checkWeaknesses(report) : { refusal: excess, isCurrent: true };
     logRefusal(audit.refusal);
     setOutage(audit.outage ?? null);
     if (audit.refusal !== null || outage !== null) return { members: [], reverifyAfterMs: retryMs };
@@ -219,13 +218,6 @@ function withSlowerRetries(
     routineFromMs = nowMs + 0.99 * pauseMs;
     return { ...trusted, reverifyAfterMs: pauseMs };
   };
-}
-
-/** The audit's packages take up memory, so they are imported only for `--strict`. */
-async function loadStrictCheck(options: MemberVerifyOptions): Promise<StrictCheck> {
-  if (options.audit == null) return async () => ({ refusal: null, isCurrent: true });
-  const { createStrictCheck } = await import("./strict.ts");
-  return createStrictCheck(options, options.audit);
 }
 
 /** @throws UsageError */

@@ -1,6 +1,7 @@
 /** Verifies a cluster again and again, with a majority of the RPC endpoints, or else against the last view. */
 import { withCombinedViews } from "../../../node/src/chain/endpoints/combinedViews.ts";
 import { withSharedBlockReads } from "../../../node/src/chain/endpoints/sharedBlockReads.ts";
+import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import { withRateLimitRetries } from "../../lib/patientEndpoint.ts";
 import { printError } from "../../lib/terminal.ts";
 import { openContract } from "../verify/contract.ts";
@@ -15,7 +16,6 @@ import { chooseVerdictGraceMs, type Deadline } from "./lastVerdicts.ts";
 import { createLastView } from "./lastView.ts";
 import { createMemberMemory } from "./memberMemory.ts";
 import { createRecoveryGuard } from "./recoveryGuard.ts";
-import { chooseRpcQuorum, findRpcProblem } from "./rpcQuorum.ts";
 import type { Member } from "./tunnel.ts";
 
 export type ConnectReport = Report & {
@@ -37,10 +37,6 @@ export type Verifier = (
 
 /** @returns a function that throws UsageError; Error if the chain cannot be read, and there is no recent view */
 export function createVerifier(options: VerifyOptions): Verifier {
-  const problem = findRpcProblem(options);
-  const effect =
-    options.rpc.length > 2 ? ". With this list, all endpoints must respond and agree" : "";
-  if (problem !== null) printError(`warning: --rpc: ${problem}${effect}`);
   const collateral = createCollateralMemory(printError);
   const getGraceMs = (): number => chooseVerdictGraceMs(members.getGrace());
   const lastView = createLastView(printError, getGraceMs);
@@ -72,7 +68,7 @@ export function createVerifier(options: VerifyOptions): Verifier {
         const patient = endpoints.map((rpc) =>
           withCombinedViews(withSharedBlockReads(withRateLimitRetries(rpc, options.timeoutMs))),
         );
-        const quorum = chooseRpcQuorum(options, endpoints.length);
+        const quorum = quorumSize(endpoints.length);
         const memory = memories.getOrInsertComputed(contract, () => createChainMemory());
         const { requireCurrent } = guard;
         const current = openContract(patient, contract, quorum, { ...memory, requireCurrent });

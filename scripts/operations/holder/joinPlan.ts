@@ -15,7 +15,7 @@ import { type Cvm, type Image, nameCvm } from "../provision/provider.ts";
 import { listMembers, type Member, type Rollout } from "../provision/rollout.ts";
 import { auditCluster } from "../verify/auditCluster.ts";
 import type { VerifyOptions } from "../verify/options.ts";
-import { formatReport, isAccepted } from "../verify/report.ts";
+import { formatReport, isGenuine } from "../verify/report.ts";
 import type { HeldToken, HolderOptions, Holding } from "./holding.ts";
 import { chooseFile } from "./ownersFile.ts";
 
@@ -159,7 +159,7 @@ async function checkCluster(
     { record, kms: deployment.kms },
   );
   printLine(`${formatReport(report)}\n`);
-  if (!isAccepted(report) && members.some(({ state }) => state.problem === null)) {
+  if (!isGenuine(report) && members.some(({ state }) => state.problem === null)) {
     const { members: verdicts, logs } = report.verdict;
     const trusted = verdicts.filter(
       ({ passes, wallet }) => passes || tokens.some((token) => token.wallet === wallet),
@@ -170,7 +170,7 @@ async function checkCluster(
       );
   }
   if (deployment.recovery?.unfinished) return `the owner's recovery is unfinished: ${wait}`;
-  return isAccepted(report)
+  return isGenuine(report)
     ? null
     : "no quorum passes verification: wait until the cluster serves again";
 }

@@ -1,19 +1,21 @@
 /** Finds the member whose log is wanted: in a deployment's folder, in a local cluster, or in a contract. */
 import { existsSync } from "node:fs";
-import { countKeysNeeded, readRpcKeys } from "../../../node/src/config/rpcUrls.ts";
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import { locateLocalCluster } from "../../clusterAccess/find.ts";
 import { isHttpUrl } from "../../lib/arguments.ts";
 import { askSecret } from "../../lib/askSecret.ts";
 import { UsageError } from "../../lib/command.ts";
 import { printError } from "../../lib/terminal.ts";
-import { chooseRpcQuorum } from "../connect/rpcQuorum.ts";
-import { type Deployment, fileNames, readDeployment } from "../deploy/deployment.ts";
-import { readEnvironment } from "../deploy/files.ts";
+import { type Address, type Deployment, fileNames, readDeployment } from "../deploy/deployment.ts";
 import { readSecret } from "../provision/defaults.ts";
 import { listMemberAddresses } from "../provision/memberAddresses.ts";
+import { readContractFacts } from "../verify/audit/readContractFacts.ts";
+import { checkAllowedImages, describeWarning } from "../verify/audit/warnings.ts";
 import { type ClusterOnChain, openContract } from "../verify/contract.ts";
 import { findLocalDefaults, loadTrust, resolveVerifyTarget } from "../verify/findTarget.ts";
 import type { VerifyOptions } from "../verify/options.ts";
+import { requireIndependentEndpoints, withMembersEndpoints } from "../verify/rpcEndpoints.ts";
 import { createLocalLogReader } from "./localLog.ts";
 import { createRemoteLogReader } from "./remoteLog.ts";
 import { type ExpectedMember, verifyEnclave } from "./verifyEnclave.ts";
@@ -32,6 +34,7 @@ export type ReadLog = () => Promise<readonly string[]>;
 /** @throws UsageError if there is no such cluster or member, or no password */
 export async function openLog(options: LogOptions): Promise<ReadLog> {
   const { member, dir, selectedBy } = options;
+  requireIndependentEndpoints(options, "--rpc");
   const deployment = (selectedBy ?? "dir") === "dir" ? await readDeployment(dir) : null;
   if (deployment !== null)
     return await openRemoteLog(await withDeployment(options, deployment), deployment);
@@ -64,26 +67,14 @@ async function openLocalLog({ member, dir, dataDir, compose }: LogOptions): Prom
 
 /** Takes the contract from the deployment, and the members' RPC endpoints and PCCS unless the options name others. */
 async function withDeployment(options: LogOptions, deployment: Deployment): Promise<LogOptions> {
-  const { contract, values, members } = deployment;
+  const { contract, values } = deployment;
   if (contract === null)
     throw new UsageError(`${options.dir} has no contract yet: run \`deploy\` first`);
-  const { RPC_URLS = "", PCCS_URL } = values;
+  const { PCCS_URL } = values;
   const merged = { ...(PCCS_URL ? { pccs: PCCS_URL } : {}), ...options, target: contract };
-  if (options.rpc.length > 0) return merged;
-  const rpc = RPC_URLS.split(",")
-    .map((url) => url.trim())
-    .filter(Boolean);
-  const files = await Promise.all(
-    Object.keys(members).map((name) => readEnvironment(options.dir, name)),
-  );
-  const keys = [process.env, ...files].map(({ RPC_KEYS }) => RPC_KEYS).find(Boolean);
-  const rpcKeys = readRpcKeys(keys ?? "") ?? [];
-  const neededCount = countKeysNeeded(rpc);
-  if (rpcKeys.length >= neededCount) return { ...merged, rpc, rpcKeys };
-  const problem = keys ? "is not valid, or has too few keys" : "is not set";
-  throw new UsageError(
-    `RPC_KEYS ${problem}: expected ${neededCount} for the deployment's RPC_URLS, separated by commas; or pass --rpc`,
-  );
+  return options.rpc.length > 0
+    ? merged
+    : await withMembersEndpoints(merged, options.dir, deployment);
 }
 
 async function openRemoteLog(options: LogOptions, deployment: Deployment | null): Promise<ReadLog> {
@@ -92,16 +83,39 @@ async function openRemoteLog(options: LogOptions, deployment: Deployment | null)
     throw new UsageError(`expected --contract and --rpc, to verify ${options.member} against`);
   const trust = loadTrust(options, local);
   const { endpoints, contract: address } = await resolveVerifyTarget(options, local);
-  const contract = openContract(endpoints, address, chooseRpcQuorum(options, endpoints.length));
+  const quorum = quorumSize(endpoints.length);
+  const contract = openContract(endpoints, address, quorum);
   const member = findMember(options, deployment, await contract.read());
+  async function verify(): Promise<string> {
+    const pin = await verifyEnclave(member, { options, contract, trust });
+    // A local cluster pins no image.
+    if (trust.rootIsIntels || deployment !== null)
+      await requireSafeImages(endpoints, address, quorum);
+    return pin;
+  }
   const localFolder =
     local?.contract === address && local.composeRoot === null ? options.dataDir : null;
   return createRemoteLogReader({
     url: member.url,
     password: await findPassword(deployment === null ? localFolder : options.dir),
-    verify: () => verifyEnclave(member, { options, contract, trust }),
+    verify,
     onMissed: (count) => printError(`warning: ${count} lines were dropped before they were read`),
   });
+}
+
+/** A member that fails to start serves no measured file, so only the contract can be audited. */
+async function requireSafeImages(
+  endpoints: readonly Endpoint[],
+  contract: string,
+  quorum: number,
+): Promise<void> {
+  const query = { contract: contract as Address, kms: undefined, composeHashes: [], osImages: [] };
+  const facts = await readContractFacts(endpoints, query, quorum);
+  const causes = checkAllowedImages(facts, []).filter(({ isFatal }) => isFatal);
+  if (causes.length === 0) return;
+  throw new Error(
+    `the cluster is unsafe, so the password was not sent: ${causes.map(describeWarning).join("; ")}`,
+  );
 }
 
 function findMember(

@@ -50,6 +50,8 @@ const weakImages = new Map<string, WeakImage>([
   ],
 ]);
 
+export const weakImageHashes = [...weakImages.keys()] as readonly `0x${string}`[];
+
 /** @param hash with 0x */
 export function findWeakImage(hash: string): WeakImage | null {
   return weakImages.get(hash) ?? null;

@@ -73,6 +73,7 @@ export async function auditCluster(
     ),
     composeHashes: [],
     timeoutMs,
+    isSimulated: !verified.trust.rootIsIntels,
   });
   const warnings = [...result.warnings, ...findGrantWarnings(privateGrants)];
   return { ...report, audit: { ...result, warnings }, privateGrants, isStrict };

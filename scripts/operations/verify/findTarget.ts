@@ -80,7 +80,7 @@ export async function findLocalDefaults(options: VerifyOptions): Promise<LocalDe
   };
 }
 
-function getGivenContract({ target, contract }: VerifyOptions): string | undefined {
+export function getGivenContract({ target, contract }: VerifyOptions): string | undefined {
   return target?.startsWith("0x") === true ? target : contract;
 }
 
@@ -133,9 +133,10 @@ export function loadTrust(
       ? readRootFile(developmentRoot(dataDir))
       : readRoot(local.composeRoot);
   };
+  const certificate = orUsageError(read);
   return {
-    root: orUsageError(read),
-    rootIsIntels: root === undefined,
+    root: certificate,
+    rootIsIntels: certificate.x509.raw.equals(readRoot(Buffer.from(intelRoot)).x509.raw),
     osMeasurements:
       measurements === undefined ? [] : orUsageError(() => readOsMeasurements(measurements)),
   };

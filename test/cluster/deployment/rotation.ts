@@ -111,6 +111,7 @@ export function useRotatedCluster(epochOption: "--root-epoch" | "--app-epoch"): 
     await writeFile(join(folder, "key"), identity);
     const output = await deploy(
       ...["--release", "1.0.0", "--kms", kms.address, "--any-device", "--no-gateway"],
+      ...["--os-image", kms.osImageHash],
       ...[
         `RPC_URLS=${anvil.url}`,
         `PCCS_URL=${pccs.pccs}`,

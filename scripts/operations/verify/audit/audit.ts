@@ -20,8 +20,8 @@ import { findWarnings } from "./warnings.ts";
 
 /** What a cluster is compared with. */
 export type AuditSources = {
-  /** The path of the file that lists the releases. */
-  readonly record: string;
+  /** The path of the file that lists the releases; null if the release does not matter. */
+  readonly record: string | null;
   /** dstack's KMS contract; by default Phala Cloud's, if the chain has one. */
   readonly kms?: Address | undefined;
   /** The recipients and signers of other clusters that may exchange private state with this one. */
@@ -37,6 +37,8 @@ export type AuditOptions = AuditSources &
     /** Hashes that may be allowed, in case the endpoints do not return the contract's events. */
     readonly composeHashes: readonly Bytes32[];
     readonly timeoutMs: number;
+    /** Whether the quotes lead to another root than Intel's. */
+    readonly isSimulated?: boolean;
   };
 
 export async function audit(options: AuditOptions): Promise<Audit> {
@@ -59,6 +61,7 @@ export async function audit(options: AuditOptions): Promise<Audit> {
     standbyKeys: standby,
     composeHashes: [],
     osImages: options.osImage,
+    isSimulated: options.isSimulated,
   });
   return { facts, summary: summarizeFacts(facts), warnings };
 }
@@ -88,8 +91,10 @@ export function examineFiles(
   return Promise.all(
     groups.map(async ([composeHash, group]) => {
       const file = await fetchMeasuredFile(group, timeoutMs);
-      const content = typeof file === "string" ? await examineFile(file, record) : file;
-      return { composeHash, members: group.map(({ name }) => name), content };
+      const names = group.map(({ name }) => name);
+      return typeof file === "string"
+        ? { composeHash, members: names, content: await examineFile(file, record) }
+        : { composeHash, members: names, content: file, isWithheld: true as const };
     }),
   );
 }

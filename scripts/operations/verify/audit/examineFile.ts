@@ -24,7 +24,10 @@ const templateSchema = z.object({
 const fixedVariables = [...containerVariables, ...hostSettableVariables, "MEASURED_SERVICE"];
 
 /** @param record the path of the file that lists the releases */
-export async function examineFile(file: string, record: string): Promise<FileFacts | Unknown> {
+export async function examineFile(
+  file: string,
+  record: string | null,
+): Promise<FileFacts | Unknown> {
   let fields: AppComposeFields;
   try {
     fields = parseAppCompose(Buffer.from(file));
@@ -53,8 +56,9 @@ export async function examineFile(file: string, record: string): Promise<FileFac
 async function matchRelease(
   fields: AppComposeFields,
   inputs: RecoveredInputs,
-  record: string,
+  record: string | null,
 ): Promise<ReleaseMatch | Unknown> {
+  if (record === null) return { unknown: "no record was given" };
   const releases = (await readReleases(record)).filter(({ image }) => image === inputs.nodeImage);
   const matches = await Promise.all(
     releases.map(async ({ version, service, gitCommit, imageId }) => ({

@@ -13,6 +13,7 @@ type ValueRule = {
   readonly expected: string;
   /** Whether the value lists other clusters' keys, which the caller may trust. */
   readonly namesStandbys?: true;
+  readonly isFatal?: boolean;
 };
 
 export const valueRules: Readonly<Record<string, ValueRule>> = {
@@ -20,11 +21,13 @@ export const valueRules: Readonly<Record<string, ValueRule>> = {
     safe: /^attested$/,
     effect: "a host can read and change clients' requests",
     expected: "attested",
+    isFatal: true,
   },
   RPC_PLAINTEXT: {
     safe: /^(refused)?$/,
     effect: "a host can pose as an RPC endpoint that has no TLS",
     expected: "refused",
+    isFatal: true,
   },
   TCB_POLICY: {
     safe: /^(\s*(UpToDate|SWHardeningNeeded)\s*(,|$))*$/,
@@ -45,6 +48,7 @@ export const valueRules: Readonly<Record<string, ValueRule>> = {
     safe: /^(fsync)?$/,
     effect: "a power failure can lose acknowledged writes",
     expected: "fsync",
+    isFatal: true,
   },
   ALLOW_RESTORE: {
     safe: /^(off)?$/,

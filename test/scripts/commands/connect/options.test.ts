@@ -1,26 +1,11 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { parseConnectOptions } from "../../../../scripts/commands/connect/cli.ts";
-import { chooseRpcQuorum } from "../../../../scripts/operations/connect/rpcQuorum.ts";
 
 function parse(line: string, keys = "") {
   vi.stubEnv("RPC_KEYS", keys);
   onTestFinished(() => void vi.unstubAllEnvs());
   return parseConnectOptions(line.replaceAll(/https?:/g, "--rpc $&").split(" "));
 }
-
-test.each([
-  ["https://a.example", 1],
-  ["https://a.example https://b.example", 2],
-  ["https://a.example https://b.example/x%2Cy https://c.example", 2],
-  ["https://a.example/1 https://a.example/2 https://c.example", 3],
-  ["http://a.example http://b.example https://c.example", 3],
-  ["http://a.example http://b.example https://c.example --attest", 3],
-  ["http://a.example http://b.example https://c.example --rpc-plaintext --attest", 2],
-  ["http://127.0.0.1:1 http://127.0.0.1:2 http://127.0.0.1:3 --attest", 2],
-])("connect with %s needs %i endpoints", (line, quorum) => {
-  const options = parse(line);
-  expect(chooseRpcQuorum(options, options.rpc.length)).toBe(quorum);
-});
 
 test("keys stay out of the URLs that messages show, and are ignored without a placeholder", () => {
   const rpc = ["https://a.example/{key}", "https://b.example/?k={key}"];
@@ -29,8 +14,6 @@ test("keys stay out of the URLs that messages show, and are ignored without a pl
 });
 
 test.each([
-  ["--attest --namespace https://a.example http://b.example", "", "entry 2 is plain http"],
-  ["--strict http://a.example", "", "entry 1 is plain http"],
   ["https://{key}.example", "one", "entry 1 has misplaced braces"],
   ["https://a.example/{key}", "", "one for each {key} in --rpc, 1, got 0"],
   ["https://a.example/{key}", "../x", "expected keys of letters"],

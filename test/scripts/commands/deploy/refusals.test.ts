@@ -163,6 +163,20 @@ describe("the end of a run", () => {
     expectExit(await bed.deploy(["--release", "1.1.0"]), 1, "go back to the earlier release");
   });
 
+  test("an unsafe cluster gets neither root's password nor a success, but can be changed", async () => {
+    await bed.reset({ members: 0 });
+    const warnings = [{ topic: "values", found: "a", remedy: "b", isFatal: true }] as const;
+    intercept(auditCluster, async (audit, ...args) => ({
+      ...(await audit(...args)),
+      audit: { facts: null, summary: [], warnings },
+    }));
+    expectExit(await bed.deploy(single), 1, "the cluster is unsafe");
+    expect(bed.world.hasFirstKey).toBe(false);
+    const before = bed.getCvm("node1").appCompose;
+    expectExit(await bed.deploy(["--release", "1.1.0"]), 1, "changes are made");
+    expect(bed.getCvm("node1").appCompose).not.toBe(before);
+  });
+
   test("a cluster that is meant for a restore stays empty", async () => {
     await bed.reset({ members: 0 });
     await bed.deployFully([...single, "ALLOW_RESTORE=on"]);

@@ -8,9 +8,7 @@ import { chainGraceMsDefault } from "../../../../node/src/runtime/contract/chain
 import { fetchCollateral } from "../../../../node/src/tee/collateral/pccs.ts";
 import type { Enclave } from "../../../../node/src/tee/own/enclave.ts";
 import { localVerifyOptions } from "../../../../scripts/commands/shared/verifyOptions.ts";
-import { printError } from "../../../../scripts/lib/terminal.ts";
 import { verifyMembers } from "../../../../scripts/operations/connect/verified.ts";
-import { createVerifier } from "../../../../scripts/operations/connect/verifier.ts";
 import { openContract } from "../../../../scripts/operations/verify/contract.ts";
 import {
   type MemberResponses,
@@ -35,6 +33,9 @@ import { onChain, records, statusResponse } from "../../commands/verify/samples.
 vi.mock("../../../../scripts/operations/verify/queryMembers.ts");
 vi.mock("../../../../scripts/operations/verify/contract.ts");
 vi.mock("../../../../scripts/lib/terminal.ts");
+vi.mock("../../../../scripts/operations/connect/weaknesses.ts", () => ({
+  createWeaknessCheck: () => async () => ({ refusal: null, isCurrent: true }),
+}));
 
 const hourMs = 3_600_000;
 const threeDays = { chainMs: 72 * hourMs, collateralMs: 72 * hourMs };
@@ -239,11 +240,6 @@ test("an unexpected error in a member's checks leaves that member unjudged", asy
   expect(reportToJson(report)).toMatchObject({
     members: [{ passes: false, judgement: "unjudged" }],
   });
-});
-
-test("connect warns of an RPC endpoint whose responses can be forged", () => {
-  createVerifier({ ...localVerifyOptions(), rpc: ["http://a.example"] });
-  expect(printError).toHaveBeenLastCalledWith(expect.stringContaining("entry 1 is plain http"));
 });
 
 test("a member that serves no collateral is verified with that of the PCCS", async () => {

@@ -10,13 +10,13 @@ import { localVerifyOptions } from "../../../../scripts/commands/shared/verifyOp
 import { UsageError } from "../../../../scripts/lib/command.ts";
 import { serveMetrics } from "../../../../scripts/operations/connect/metrics.ts";
 import { reorganisationBlocks } from "../../../../scripts/operations/connect/recoveryGuard.ts";
-import type { StrictCheck } from "../../../../scripts/operations/connect/strict.ts";
 import {
   chooseReverifyAfterMs,
   createMemberVerifier,
   retryMs,
   verifyMembers,
 } from "../../../../scripts/operations/connect/verified.ts";
+import type { WeaknessCheck } from "../../../../scripts/operations/connect/weaknesses.ts";
 import { formatPin } from "../../../../scripts/operations/verify/channel.ts";
 import { missingEvidenceFindings } from "../../../../scripts/operations/verify/evidence.ts";
 import { examine, type Verdict } from "../../../../scripts/operations/verify/examine.ts";
@@ -52,14 +52,16 @@ vi.mock("../../../../scripts/operations/verify/evidence.ts", async (importOrigin
 vi.mock("../../../../scripts/operations/verify/contract.ts", () => ({
   openContract: () => ({ address: onChain.contract, read }),
 }));
-vi.mock("../../../../scripts/operations/connect/strict.ts", () => ({
-  createStrictCheck: () => checkStrictly,
+vi.mock("../../../../scripts/operations/connect/weaknesses.ts", () => ({
+  createWeaknessCheck: (_: unknown, strictSources: unknown) =>
+    strictSources === null ? checkFatalWeaknesses : checkWeaknesses,
 }));
 // The real audit finds a weakness if no member runs the allowed compose hash.
-const checkStrictly = vi.fn<StrictCheck>(async ({ verdict }) => ({
+const checkWeaknesses = vi.fn<WeaknessCheck>(async ({ verdict }) => ({
   refusal: verdict.passing === 0 ? "no member runs it" : null,
   isCurrent: true,
 }));
+const checkFatalWeaknesses = vi.fn<WeaknessCheck>(async () => ({ refusal: null, isCurrent: true }));
 const read = vi.fn(async () => onChain);
 
 const { root: _root, ...defaults } = localVerifyOptions();
@@ -225,15 +227,15 @@ test("with --strict too, members that wait for their restore are watched, and ve
 
 const strictOptions = { ...options, audit: { record: "" } };
 
-test("connect does not start without an attested key, or with a weakness under --strict", async () => {
+test("connect does not start without an attested key, or if the audit refuses the cluster", async () => {
   const verdict = createVerdict("a", "b", "c");
   const members = verdict.members.map((member) => ({ ...member, pin: null }));
   vi.mocked(examine)
     .mockResolvedValueOnce({ ...verdict, members })
     .mockResolvedValue(verdict);
   await expect(verifyMembers(options)).rejects.toThrow("no member has an attested TLS key");
-  checkStrictly.mockResolvedValueOnce({ refusal: "a weakness", isCurrent: true });
-  await expect(verifyMembers(strictOptions)).rejects.toThrow("a weakness");
+  checkFatalWeaknesses.mockResolvedValueOnce({ refusal: "a weakness", isCurrent: true });
+  await expect(verifyMembers(options)).rejects.toThrow("a weakness");
 });
 
 test("a sidecar and --metrics end if only a node names the contract", async () => {
@@ -260,7 +262,7 @@ test.for([
   async ({ audit, pins, outage }) => {
     vi.mocked(examine).mockResolvedValue(createVerdict("a", "b", "c"));
     const { trusted, reverify, findOutage } = await verifyMembers(strictOptions);
-    checkStrictly.mockResolvedValueOnce({ refusal: null, isCurrent: true, ...audit });
+    checkWeaknesses.mockResolvedValueOnce({ refusal: null, isCurrent: true, ...audit });
     const next = await reverify(trusted.members);
     expect([next.members.map(({ pin }) => pin), findOutage()]).toEqual([pins, outage]);
     expect(next.reverifyAfterMs).toBeLessThan(2 * retryMs);
@@ -271,7 +273,7 @@ test.for([
 test("members are not trusted if a slow read finds a recovery while they are verified", async () => {
   vi.mocked(examine).mockResolvedValue(createVerdict("a", "b", "c"));
   const { trusted, reverify } = await verifyMembers(strictOptions);
-  checkStrictly.mockImplementationOnce(async () => {
+  checkWeaknesses.mockImplementationOnce(async () => {
     read.mockResolvedValueOnce(recovered);
     await reverify([]);
     return { refusal: null, isCurrent: true };

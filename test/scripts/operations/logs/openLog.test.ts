@@ -17,7 +17,7 @@ test.each([
     kms: address,
     contract: address,
     release: "1.0.0",
-    values: { RPC_URLS: "http://127.0.0.1:1/{key},http://127.0.0.2:1/{key}" },
+    values: { RPC_URLS: "http://127.0.0.1:1/{key},http://127.0.0.1:2/{key}" },
     gateway: null,
     devices: "any",
     osImages: [],

@@ -42,6 +42,7 @@ function runAudit(quorumIsEnough: boolean, root = "root.pem"): Promise<Report> {
   vi.mocked(examineCluster).mockResolvedValue({
     verdict,
     target,
+    trust: { rootIsIntels: true },
     quorumIsEnough,
   } as unknown as Report);
   return auditCluster({ ...localVerifyOptions(), root }, { record: "" });

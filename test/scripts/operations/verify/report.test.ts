@@ -13,6 +13,7 @@ import {
   formatRefusal,
   formatReport,
   isAccepted,
+  isGenuine,
   type Report,
   reportToJson,
 } from "../../../../scripts/operations/verify/report.ts";
@@ -354,6 +355,18 @@ test.each<readonly [string, Partial<Report>, boolean]>([
   const report = { ...createReport(), ...change };
   expect(isAccepted(report)).toBe(isVerified);
   expect(formatReport(report).split("\n").at(-1)?.startsWith("Verified")).toBe(isVerified);
+});
+
+test("a fatal weakness fails a sound cluster, and the owner is told how to take a backup", () => {
+  const warnings = [
+    { topic: "OS image", found: "it is weak", remedy: "b", isFatal: true },
+  ] as const;
+  const members = passing.map((member) => ({ ...member, pin: "sha256//key" }));
+  const report = { ...createReport({ members }), audit: { ...audit, warnings } };
+  expect([isAccepted(report), isGenuine(report)]).toEqual([false, true]);
+  expect(formatReport(report)).toMatch(
+    /^error: OS image: .*backup FILE --user root --url .* --pin .*\nNOT verified: all 3 members pass, but it is weak\.$/ms,
+  );
 });
 
 test("a command with root's password is suggested only for a survivor of the caller's own cluster", () => {

@@ -131,6 +131,50 @@ test("a trusted compose hash needs no record and no member, but its settings sti
   expect(find("0xc1", "0xc2")).toEqual(["anchor"]);
 });
 
+const developmentImage = "0x432b8a1e82ec8a90b3d30bb201e5d20a8bc5c05b69f1d8ba13687232dda5aebd";
+const withheldFile = { ...unknownFile, isWithheld: true } as const;
+
+test.each<readonly [string, Changes, boolean]>([
+  [
+    "allows dstack-dev-0.5.15",
+    { contract: { osImageCount: 2, otherOsImages: [developmentImage] } },
+    true,
+  ],
+  ["is dstack-dev-0.5.15", { lastMember: { osImageHash: developmentImage } }, true],
+  ["(not measured)", { lastMember: { osImageHash: null } }, true],
+  ["pins no image", { contract: { osImageCount: 0, knownOsImages: [] } }, true],
+  ["there is no ROOT_PASSWORD", { settings: { hasRootPassword: false } }, true],
+  ["TLS=off", { settings: { weakValues: { TLS: "off" } } }, true],
+  ["RPC_PLAINTEXT=allowed", { settings: { weakValues: { RPC_PLAINTEXT: "allowed" } } }, true],
+  ["DURABILITY=none", { settings: { weakValues: { DURABILITY: "none" } } }, true],
+  ["is unknown: old", { files: [withheldFile] }, true],
+  ["is unknown: old", { files: [unknownFile] }, false],
+  [
+    "known production images: 0x0b",
+    { contract: { osImageCount: 2, otherOsImages: ["0x0b"] } },
+    false,
+  ],
+  ["ALLOW_RESTORE=on", { settings: { weakValues: { ALLOW_RESTORE: "on" } } }, false],
+  ["can allow any code", { contract: { owner: { kind: "account", address: "0x0e" } } }, false],
+])(
+  "a weakness is fatal only if a host or a stranger may read or lose data: %s",
+  (text, changes, isFatal) => {
+    const warnings = findWarnings(createFacts(changes));
+    expect(warnings.map((warning) => [warning.found, warning.isFatal === true])).toEqual([
+      [expect.stringContaining(text), isFatal],
+    ]);
+  },
+);
+
+test("simulated quotes excuse a local cluster, but not a rehearsal, which has measured settings", () => {
+  const contract = { osImageCount: 0, knownOsImages: [] };
+  const trusted = { standbyKeys: [], composeHashes: [], isSimulated: true };
+  const hasFatal = (changes: Changes) =>
+    findWarnings(createFacts(changes), trusted).some(({ isFatal }) => isFatal);
+  expect(hasFatal({ contract, files: [unknownFile], arePermissionsOn: false })).toBe(false);
+  expect(hasFatal({ contract })).toBe(true);
+});
+
 test("a pinned CA key must be the one that the KMS contract names", () => {
   const contract = { kms: { address: "0x01", caKey: "30aa" } } as const;
   const check = (kmsCaKey: string) => findWarnings(createFacts({ contract, file: { kmsCaKey } }));

@@ -1,7 +1,8 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { localVerifyOptions } from "../../../../scripts/commands/shared/verifyOptions.ts";
-import { createStrictCheck } from "../../../../scripts/operations/connect/strict.ts";
 import type { ConnectReport } from "../../../../scripts/operations/connect/verifier.ts";
+import { createWeaknessCheck } from "../../../../scripts/operations/connect/weaknesses.ts";
+import { weakImageHashes } from "../../../../scripts/operations/release/osImages.ts";
 import { examineFiles } from "../../../../scripts/operations/verify/audit/audit.ts";
 import type { ContractFacts } from "../../../../scripts/operations/verify/audit/facts.ts";
 import { readContractFacts } from "../../../../scripts/operations/verify/audit/readContractFacts.ts";
@@ -20,17 +21,21 @@ vi.mock("../../../../scripts/operations/verify/auditCluster.ts", async (importOr
 }));
 vi.mock("../../../../scripts/lib/terminal.ts");
 
-function createAudit(changes: Changes = {}, root = "root.pem") {
+function createAudit(changes: Changes = {}, root = "root.pem", isStrict = true) {
   const facts = createFacts(changes);
   vi.mocked(examineFiles).mockResolvedValue(facts.files);
   vi.mocked(readContractFacts).mockResolvedValue(facts.contract as ContractFacts);
   const members = facts.members.map((member) => ({ ...member, wallet: member.name, passes: true }));
   const report = {
     chainGraceMs: 3_600_000,
+    trust: { rootIsIntels: true },
     target: { endpoints: [] },
     verdict: { members, cluster: { block: { number: 1n }, isLastView: false } },
   };
-  const check = createStrictCheck({ ...localVerifyOptions(), root }, { record: "" });
+  const check = createWeaknessCheck(
+    { ...localVerifyOptions(), root },
+    isStrict ? { record: "" } : null,
+  );
   return {
     ...report.verdict,
     contract: facts.contract as ContractFacts,
@@ -52,17 +57,33 @@ test("--strict accepts a shared machine and a new CA key of the KMS, but no weak
   expect(await findRefusal({ ...changes, settings: { rpcQuorum: 1 } })).toContain("single RPC");
 });
 
-test("--strict leaves out only the member whose new file does not arrive, but refuses a private file", async () => {
-  const { members, check } = createAudit();
-  await check();
-  const file = { composeHash: "0xff", members: [] } as const;
-  Object.assign(members[0] ?? {}, { composeHash: file.composeHash, endpoint: "upgraded" });
-  const content = { unknown: "no response", isUnreachable: true };
-  vi.mocked(examineFiles).mockResolvedValue([{ ...file, content }]);
-  expect(await check()).toMatchObject({ refusal: null, unjudged: ["upgraded"] });
-  vi.mocked(examineFiles).mockResolvedValue([{ ...file, content: { unknown: "it is private" } }]);
-  expect((await check()).refusal).toContain("it is private");
+test("without --strict, a choice of trust is accepted, and a weak image is refused as soon as it is allowed", async () => {
+  vi.useFakeTimers({ toFake: ["Date"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const owner = { kind: "account", address: "0x0e" } as const;
+  const { contract, check } = createAudit({ contract: { owner } }, "root.pem", false);
+  expect((await check()).refusal).toBeNull();
+  const otherOsImages = weakImageHashes.slice(0, 1);
+  vi.mocked(readContractFacts).mockResolvedValue({ ...contract, osImageCount: 2, otherOsImages });
+  vi.advanceTimersByTime(300_000);
+  expect((await check()).refusal).toContain("the contract allows dstack-0.5.8");
+  expect((await createAudit({}, "dev", false).check()).refusal).toBeNull();
 });
+
+test.for([true, false])(
+  "only the member whose new file does not arrive is left out, with --strict: %s",
+  async (isStrict) => {
+    const { members, check } = createAudit({}, "root.pem", isStrict);
+    await check();
+    const file = { composeHash: "0xff", members: [] } as const;
+    Object.assign(members[0] ?? {}, { composeHash: file.composeHash, endpoint: "upgraded" });
+    const content = { unknown: "no response" };
+    vi.mocked(examineFiles).mockResolvedValue([{ ...file, content, isWithheld: true }]);
+    expect(await check()).toMatchObject({ refusal: null, unjudged: ["upgraded"] });
+    for (const member of members) Object.assign(member, { composeHash: file.composeHash });
+    expect((await check()).refusal).toContain("no response");
+  },
+);
 
 test("--strict keeps the contract's facts only for the grace period", async () => {
   vi.useFakeTimers({ toFake: ["Date"] });
@@ -78,8 +99,10 @@ test("--strict keeps the contract's facts only for the grace period", async () =
 
 test("--strict refuses simulated quotes, and a file that does not arrive at the first contact", async () => {
   expect((await createAudit({}, "dev").check()).refusal).toContain("quotes are simulated");
-  const content = { unknown: "no response", isUnreachable: true };
-  const { check } = createAudit({ files: [{ composeHash: "0xc1", members: [], content }] });
+  const content = { unknown: "no response" };
+  const { check } = createAudit({
+    files: [{ composeHash: "0xc1", members: [], content, isWithheld: true }],
+  });
   for (const _ of [1, 2]) expect((await check()).refusal).toContain("no response");
 });
 
