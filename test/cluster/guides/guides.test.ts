@@ -225,7 +225,9 @@ const startApp = coreStep("sidecar.md gives the app its first key", async () => 
   await handOver();
   // The app has its own account with the providers, which can fail by itself.
   const ownUrls = (await run('echo "$RPC_URLS"')).split(",").map((url) => new URL(url).origin);
-  await run(`RPC_URLS=${ownUrls.join()}\n${findBlock("sidecar", "cat > shop.yaml")}`);
+  await run(findBlock("sidecar", "cat > shop.yaml"));
+  await run(`sed -i.old "s|$RPC_URLS|${ownUrls.join()}|" shop.yaml`);
+  expect(await run("cat shop.yaml")).toContain(`--rpc=${ownUrls.join()}\n`);
   const cvm = await bootApp();
   await cvm.terminal.waitFor(new RegExp(`workload ${cvm.appId} --role private`));
   variables.set("APP_ID", cvm.appId);
