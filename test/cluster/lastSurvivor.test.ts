@@ -20,12 +20,11 @@ const cluster = useCluster(async () => ({
   nodeEnvironment: {
     BACKUP_RECIPIENTS: await identityToRecipient(identity),
     ROOT_PASSWORD: await hashPassword("sesame"),
-    CHECKPOINT_MS: "500",
     SNAPSHOT_EVERY: "100",
   },
 }));
 
-test("the last member exports its signed state to root, also after its own restart", async () => {
+test("the last member exports all that it has to root, also after its own restart", async () => {
   const folder = temporaryFolder();
   const local = ["--data-dir", cluster.layout.dataDir];
   const asRoot = (file: string) => [join(folder, file), ...local, "--user", "root"];
@@ -46,7 +45,7 @@ test("the last member exports its signed state to root, also after its own resta
     const file = join(folder, name);
     expect((await backup([file, "--user", "root", ...survivor])).text).toMatch(/\d s ago/);
     const { document } = await backup(["--check", file, "-i", join(folder, "key"), ...local]);
-    expect(document).toMatchObject({ holds: true, isComplete: true, roles: 1 });
+    expect(document).toMatchObject({ holds: true, isComplete: true, roles: 2 });
   }
 
   await withStore(parseBackupOptions(asRoot("unused")), async (etcd) => {
@@ -58,8 +57,10 @@ test("the last member exports its signed state to root, also after its own resta
   await expect
     .poll(() => readManifest(cluster.nodes[0]?.dataDir ?? "")?.values.length)
     .toBeGreaterThan(0);
-  // This waits until the first member has a signed checkpoint with these writes.
-  await backup(asRoot("ordinary"));
+  await withStore(parseBackupOptions(asRoot("unused")), async (etcd) => {
+    await etcd.request("auth/role/add", { name: "late" });
+    await etcd.request("auth/role/get", { role: "late" });
+  });
   await Promise.all([1, 2].map((position) => cluster.kill(position, "SIGKILL")));
   await exportAndCheck("running", await findSurvivor());
 

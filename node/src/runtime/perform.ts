@@ -32,8 +32,6 @@ export type PerformerOptions = {
   readonly onStateHashed: () => void;
   readonly fetchFiles: (effect: FetchFiles) => void;
   readonly refreshView: () => void;
-  /** Calls `proceed` once a new snapshot may replace the one on the disk. */
-  readonly beforeSnapshot: (proceed: () => void) => void;
   readonly snapshotEvery: number;
   readonly maySnapshotAt: (index: number) => boolean;
   readonly log: Log;
@@ -73,9 +71,7 @@ export function createPerformer(
   }
 
   function onCaptured(captured: Captured): void {
-    options.beforeSnapshot(() => {
-      if (!halter.isHalted()) options.input({ kind: "state-captured", ...captured });
-    });
+    if (!halter.isHalted()) options.input({ kind: "state-captured", ...captured });
   }
 
   return (effect, replica) => {

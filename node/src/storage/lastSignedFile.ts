@@ -4,15 +4,15 @@
  * Invariant: the log on an intact disk reaches the entry that this file names. The file is written only once that entry is
  * durable, and it is removed before the log is shortened on purpose. So a shorter log has lost entries.
  *
- * Format 2 is `maskedMagic`, followed by format 1 as a masked block (mask.ts).
+ * Format 2 is `maskedMagic`, followed by format 1 as a masked block (mask.ts). Only 0.7.0 wrote it, because its files had values.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { writeDurably } from "../lib/durableFile.ts";
 import type { LastSignedFile } from "../runtime/backup/lastSigned.ts";
-import { decodeSignedEntry } from "../runtime/backup/lastSignedFile.ts";
+import { decodeSignedMark } from "../runtime/backup/lastSignedFile.ts";
 import type { Disk } from "./disk.ts";
-import { toMaskedBlock, unmaskBlock } from "./mask.ts";
+import { unmaskBlock } from "./mask.ts";
 
 const fileName = "last-signed";
 const maskedMagic = Buffer.from("dsc-sig2");
@@ -30,10 +30,7 @@ export function openLastSignedFile(directory: string): LastSignedFile {
         return null;
       }
     },
-    write(bytes, isMasked) {
-      const content = isMasked ? [maskedMagic, toMaskedBlock(bytes)] : bytes;
-      return writeDurably(path, content, { mode: 0o600, partialPath: `${path}.new` });
-    },
+    write: (bytes) => writeDurably(path, bytes, { mode: 0o600, partialPath: `${path}.new` }),
   };
 }
 
@@ -45,7 +42,7 @@ export function findLostSignedIndex(
   directory: string,
   last: { readonly index: number; readonly timeMs?: number },
 ): number | null {
-  const signed = decodeSignedEntry(openLastSignedFile(directory).read() ?? new Uint8Array());
+  const signed = decodeSignedMark(openLastSignedFile(directory).read() ?? new Uint8Array());
   if (signed === null || signed.index <= last.index) return null;
   // 0.4.0 kept the file when a cold start replaced the log. Such a log has an entry that is newer than the signed one.
   return (last.timeMs ?? 0) > signed.timeMs ? null : signed.index;

@@ -66,7 +66,7 @@ export function command(): Command {
     ],
   })
     .argument("<file>", "a new file; with --check, a backup, or - for standard input")
-    .option("--last-signed", "without a quorum: take the last signed state from one member", false)
+    .option("--last-signed", "without a quorum: take all that one member has", false)
     .option("--check", "check the file's content and signatures instead of writing it", false)
     .option(
       "--save-roster <file>",

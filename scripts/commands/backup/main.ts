@@ -37,7 +37,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   setProgress(options.check ? "Checking the file" : "Waiting for a member to send the backup");
   if (options.check) return await withSource(options, (source) => check(source, options));
   requireUnused(options.file);
-  if (options.lastSigned) return await exportLastSigned(await withVerifiedPin(options));
+  if (options.lastSigned) return await rescueMember(await withVerifiedPin(options));
   return await withStore(options, (etcd) => backUp(etcd, options.file)).catch((cause: unknown) => {
     if (!mayLackQuorum(cause)) throw cause;
     throw new Error(
@@ -55,20 +55,20 @@ function mayLackQuorum(error: unknown): boolean {
 }
 
 /** Signing in needs a leader, so the password goes with the request. */
-async function exportLastSigned(options: BackupOptions): Promise<Result> {
+async function rescueMember(options: BackupOptions): Promise<Result> {
   const { user, ...access } = await resolveAccess(options, findSurvivorPin);
   const etcd = await openEtcd({ ...access, user: null });
   const request = { path: "/@cluster/backup/last-signed", body: user === null ? {} : { user } };
   const summary = await downloadBackup(etcd, options.file, reportBytes, request).finally(
     etcd.close,
   );
-  const { time, revision, newestRevision = revision, lostValues } = summary;
+  const { time, rescue, lostValues } = summary;
   const ageSeconds = Math.max(0, Math.round((Date.now() - time) / 1_000)).toLocaleString("en");
   const notes = [
-    `This is the last signed state that the member has. It is from ${new Date(time).toISOString()}, ${ageSeconds} s ago.`,
-    newestRevision > revision
-      ? `The member's log goes on to revision ${newestRevision}. No quorum has signed those writes, so the file lacks them.`
-      : "The member's log has no later revision.",
+    rescue === undefined
+      ? "This member runs 0.7.0, which exports only the last state that a quorum signed."
+      : `It has all that this member has. The member's log ends in term ${rescue.term}, at entry ${rescue.index}.`,
+    `The state is from ${new Date(time).toISOString()}, ${ageSeconds} s ago.`,
   ];
   if (lostValues > 0)
     notes.push(

@@ -52,6 +52,8 @@ type Section =
   | { readonly kind: "end"; readonly sha256: string };
 
 const fileRowPrefix = `${servicesPrefix}content/files/`;
+const rescueNote =
+  "One member wrote this backup without a quorum, so it may also have writes that were never acknowledged.";
 
 setNativeTextCodec(longTexts);
 
@@ -135,7 +137,7 @@ export async function checkBackupFile(
     ...(sealed && { sealed, sealedLeases }),
     hashedRecords,
     counts: counter.counts,
-    notes: describeGaps({ missingFiles, lostKeys }),
+    notes: [...describeGaps({ missingFiles, lostKeys }), ...(header.rescue ? [rescueNote] : [])],
     ...(!checks.stateHash && { checkStateHash: () => checkBackupFile(input) }),
     readSealedFrames: () => readSealedFrames(input, sealed?.records ?? 0),
     async *readItems() {

@@ -1,9 +1,15 @@
 /**
- * Checks that a quorum of a contract's members signed a backup's checkpoint. Anybody who knows a public key of age can
- * encrypt a file to it, so only this shows where a backup comes from.
+ * Checks that a quorum of a contract's members signed a backup's checkpoint, or that one member signed a rescue. Anybody who
+ * knows a public key of age can encrypt a file to it, so only this shows where a backup comes from.
  */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import type { BackupHeader } from "../../../node/src/runtime/backup/format.ts";
+import { recoverTextSigner } from "../../../node/src/chain/signed/signatures.ts";
+import {
+  type BackupHeader,
+  describeRescue,
+  type Rescue,
+} from "../../../node/src/runtime/backup/format.ts";
+import type { Certified } from "../../../node/src/runtime/proofs/certified.ts";
 import {
   checkCertificate,
   checkCluster,
@@ -21,11 +27,14 @@ export type SignerVerdict = {
 };
 
 export async function checkSigners(
-  { certified }: BackupHeader,
+  { certified, rescue }: BackupHeader,
   roster: SavedRoster,
 ): Promise<SignerVerdict> {
   const signers = selectSigningRoster(roster, certified.checkpoint);
-  const certificateSteps = await checkCertificate(certified, signers);
+  const certificateSteps =
+    rescue === undefined
+      ? await checkCertificate(certified, signers)
+      : [checkRescuer(certified, rescue, signers)];
   const steps = [
     checkCluster(certified, roster),
     ...certificateSteps.filter(({ step }) => step !== "beginning"),
@@ -45,7 +54,8 @@ export async function checkSignersOnChain(
 ): Promise<SignerVerdict> {
   const current = await checkSigners(header, await readRoster(rpc, contract));
   const failures = current.steps.filter(({ result }) => result === "failed");
-  if (failures.length !== 1 || failures[0]?.step !== "quorum") return current;
+  const signersStep = header.rescue === undefined ? "quorum" : "member";
+  if (failures.length !== 1 || failures[0]?.step !== signersStep) return current;
   const former = await readRoster(rpc, contract, header.block).then(
     (roster) => selectSigningRoster(roster, header.certified.checkpoint),
     () => null,
@@ -68,6 +78,21 @@ export function requireConfirmed({ holds, steps }: SignerVerdict): void {
   throw new Error(
     `nothing was written, because the signatures are not confirmed: ${failures.join("; ")}`,
   );
+}
+
+function checkRescuer(
+  certified: Certified,
+  rescue: Rescue,
+  { members }: SavedRoster,
+): VerificationStep {
+  const signer = recoverTextSigner(describeRescue(certified, rescue), rescue.signature);
+  const member = members.find(({ wallet, revoked }) => wallet === signer && !revoked);
+  return member === undefined
+    ? failed(
+        "member",
+        `expected a signature by a member that is not revoked, got one by ${signer ?? "nobody"}`,
+      )
+    : ok("member", `only ${signer}, the member in slot ${member.slot}, vouches for this rescue`);
 }
 
 /** Unlike a receipt, a backup stays valid after a cold start, and after a recovery that abandons it. */

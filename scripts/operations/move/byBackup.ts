@@ -90,7 +90,9 @@ async function restore(
   backup: BackupSource,
   startsOver: boolean,
 ): Promise<CopyResult> {
-  requireConfirmed(await checkSignersOnChain(backup.header, old.rpc, old.contract));
+  // The old cluster has a quorum, so one member's signature is not enough.
+  const header = { ...backup.header, rescue: undefined };
+  requireConfirmed(await checkSignersOnChain(header, old.rpc, old.contract));
   const revision = String(backup.header.revision);
   const copied = await readContentAt(old, source, revision);
   let lateKeys: LateKeys = null;

@@ -5,6 +5,7 @@
  * from a checkpoint of any earlier cluster. So the clusters form a tree, and only the path to the newest one is kept.
  */
 import { isNewestLog } from "../../../node/src/consensus/state/beginning.ts";
+import { noLogRoot } from "../../../node/src/runtime/backup/format.ts";
 import type { Certified } from "../../../node/src/runtime/proofs/certified.ts";
 import { sha256Chain } from "../../../node/src/storage/digest.ts";
 import {
@@ -103,10 +104,15 @@ function compareWithBackup(
   { number, checkpoint: backup }: SavedRecovery,
 ): Fate {
   const rollback = `recovery ${number} went back to entry ${backup.index}`;
+  const isRescue = backup.logRoot === noLogRoot;
+  if (index > backup.index && isRescue) {
+    const detail = `${rollback} and one member's later entries, which may or may not include entry ${index}`;
+    return { history: "unknown", detail };
+  }
   if (index > backup.index)
     return { history: "abandoned", detail: `${rollback}, and abandoned entry ${index}` };
   const isSameLog =
-    checkpoint.index === backup.index
+    checkpoint.index === backup.index && !isRescue
       ? checkpoint.logRoot === backup.logRoot
       : checkpoint.beginning === backup.beginning;
   if (isSameLog) return { history: "kept", detail: `${rollback}, and kept entry ${index}` };

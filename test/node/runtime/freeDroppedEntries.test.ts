@@ -129,10 +129,9 @@ test("a page of the log can still be sent after its entries were dropped", () =>
   expect([...page.entries]).toMatchObject([{ content: { writes: [{ put: "0" }] } }]);
 });
 
-test("a backup of the last signed state can still apply entries that were dropped meanwhile", () => {
+test("a rescue can still apply entries that were dropped meanwhile", () => {
   const { log, dropAll } = makeLargeLog(2);
-  const mark = { index: 2, timeMs: 0, moment: { data: 3, system: 1, compacted: 0 }, replaced: [] };
-  const steps = createReplicated(storeOptions).rebuild(mark, log);
+  const steps = createReplicated(storeOptions).rebuild(log);
   dropAll();
   expect(finish(steps).store.data.keyCount).toBe(2);
 });

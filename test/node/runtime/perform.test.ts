@@ -43,7 +43,6 @@ function setUp(sign: () => Promise<string> = () => Promise.resolve(signature), r
     input: (input) => inputs.push(input),
     onStateHashed: () => undefined,
     refreshView: () => undefined,
-    beforeSnapshot: (proceed) => proceed(),
     snapshotEvery: 3,
     maySnapshotAt: (index) => index !== refusedIndex,
     log,

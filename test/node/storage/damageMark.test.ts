@@ -7,7 +7,6 @@ import { sha256Chain } from "../../../node/src/storage/digest.ts";
 import { type Disk, realDisk } from "../../../node/src/storage/disk.ts";
 import type { JournalOptions } from "../../../node/src/storage/journal.ts";
 import { readLog } from "../../../node/src/storage/recovery.ts";
-import { finish } from "../../../node/src/store/steps.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import {
   entriesAfter,
@@ -54,16 +53,14 @@ async function intactDirectory(): Promise<string> {
 function sign(directory: string, index: number, timeMs = entries[0]?.timeMs ?? 0): void {
   const hash = `0x${"0".repeat(64)}` as const;
   const checkpoint = { beginning: hash, index, logRoot: hash, stateHash: hash };
-  const steps = encodeSignedMark({
+  const bytes = encodeSignedMark({
     index,
     timeMs,
-    moment: { data: 1, system: 1, compacted: 0 },
-    replaced: [],
     certified: { chainId: 1, contract: `0x${"0".repeat(40)}`, checkpoint, signatures: [] },
     genesis: hash,
     block: 1,
   });
-  writeFileSync(join(directory, "last-signed"), finish(steps));
+  writeFileSync(join(directory, "last-signed"), bytes);
 }
 
 const tearLastFrame = (directory: string) =>

@@ -24,11 +24,12 @@ import { CallError, overloaded } from "../calls/calls.ts";
 import { clientWork } from "../lib/clientWork.ts";
 import type { NodeApi } from "../nodeApi.ts";
 import type { NodeState } from "../nodeState.ts";
-import { toPrefixedHex } from "../proofs/certificates.ts";
 import { encrypt } from "./encrypt.ts";
 import type { BackupHeader, BackupSummary } from "./format.ts";
+import { describeContract } from "./lastSigned.ts";
 import { selectPrivateRecords } from "./privateRecords.ts";
 import type { PrivateSeal } from "./privateSeal.ts";
+import { listRescuedState, type RescueDetails } from "./rescue.ts";
 import { type CheckSeal, createSealCheck } from "./sealCheck.ts";
 import { listSignedState, type SignedState } from "./signedState.ts";
 import { type BackupContent, writeBackup } from "./writeBackup.ts";
@@ -48,8 +49,8 @@ export type OpenBackup = {
 export type BackupRequest = {
   /** Otherwise a lost value ends the backup, because a plain download would take the file for complete. */
   readonly acceptsLostValues?: boolean;
-  /** Takes the last state that a quorum has signed. That needs no leader, and may lack the latest writes. */
-  readonly isLastSigned?: boolean;
+  /** Takes all that this member has, which needs no quorum (rescue.ts). */
+  readonly isRescue?: boolean;
 };
 
 export type Backups = {
@@ -95,7 +96,7 @@ export function createBackups(options: BackupsOptions): Backups {
         throw overloaded(`this member is already writing ${openCount} backups`);
       openCount += 1;
       try {
-        const state = await (request.isLastSigned === true ? readLastSigned : readState)(options);
+        const state = await (request.isRescue === true ? readRescuedState : readState)(options);
         const sealedState = await sealPrivateState(options, await endorse(options, state)).catch(
           (error: unknown) => {
             state.release();
@@ -122,11 +123,10 @@ export function createBackups(options: BackupsOptions): Backups {
   };
 }
 
-type Details = Omit<BackupHeader, "certified"> &
-  Pick<BackupSummary, "newestRevision"> & {
-    readonly fileNames: readonly string[];
-    readonly recoveries: number;
-  };
+type Details = Omit<BackupHeader, "certified"> & {
+  readonly fileNames: readonly string[];
+  readonly recoveries: number;
+};
 
 async function readState(options: BackupsOptions): Promise<SignedState<Details>> {
   const { service, nodeState } = options;
@@ -151,37 +151,32 @@ async function readState(options: BackupsOptions): Promise<SignedState<Details>>
         time: Math.round(service.timeMs()),
         index: member.replicated.appliedIndex(),
         hasPermissions,
-        genesis: toPrefixedHex(view.view.beginnings[0] ?? ""),
-        block: Number(view.block.number),
+        ...describeContract(view),
       },
     ),
   );
 }
 
-async function readLastSigned(options: BackupsOptions): Promise<SignedState<Details>> {
+async function readRescuedState(options: BackupsOptions): Promise<SignedState<Details>> {
   const { service, nodeState } = options;
-  const newest = await service.store.read("uncommitted", (store, moment, lookup) => {
+  const hasPermissions = await service.store.read("uncommitted", (store, moment, lookup) => {
     // The restored users are not readable yet, so the caller's permission was checked without them.
     if (isSwitchDue(store, moment.system)) throw refuseUnfinishedRestore();
-    const index = nodeState.member?.runner.replica().log.last.index ?? 0;
-    return { hasPermissions: isEnabled(lookup), newestRevision: moment.data, index };
+    return isEnabled(lookup);
   });
   if (nodeState.member === null) {
     const reason = "the disk has not been read yet";
     throw new CallError({ code: "node.unavailable", reason }, reason);
   }
-  return await nodeState.member.lastSigned.list((state, { timeMs: time, genesis, block }) =>
-    readDetails(options, state, { ...newest, time, genesis, block }),
+  return await listRescuedState(nodeState.member.rescue, (state, details) =>
+    readDetails(options, state, { ...details, hasPermissions }),
   );
 }
 
 function* readDetails(
   { nodeState, services }: BackupsOptions,
   { store, moment }: { readonly store: Store; readonly moment: Moment },
-  known: Pick<
-    Details,
-    "time" | "index" | "hasPermissions" | "genesis" | "block" | "newestRevision"
-  >,
+  known: RescueDetails & Pick<Details, "hasPermissions">,
 ): Steps<Details> {
   const lookup = createLookup(store, moment.system);
   if (isRestoring(lookup)) throw refuseUnfinishedRestore();
@@ -253,7 +248,7 @@ function encodeState(
   { certified, system, data, sealed, extra }: SealedState,
   close: () => void,
 ): OpenBackup {
-  const { fileNames, newestRevision, recoveries: _, ...details } = extra;
+  const { fileNames, recoveries: _, ...details } = extra;
   const header = { ...details, certified };
   const missingFiles: string[] = [];
   const hash = createHash("sha256");
@@ -297,7 +292,7 @@ function encodeState(
       files: fileNames.length - missingFiles.length,
       missingFiles,
       lostValues: lostKeys.length,
-      newestRevision,
+      rescue: header.rescue,
       recipients,
       bytes,
       ...(header.private && { private: header.private }),

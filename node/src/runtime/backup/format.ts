@@ -22,12 +22,13 @@
  *
  * The members' signatures cover all records through the state's hash, and all files through their names, which are
  * hashes too. They do not cover the rest of the header, but the `endorsement` covers the fields that a recovery acts on.
+ * In a rescue (rescue.ts), one member's signature in the header's field `rescue` takes the place of the members'.
  */
 
 import { z } from "zod";
 import type { LastBackup } from "../../stateMachine/backup/lastBackup.ts";
 import { secretKey } from "../../stateMachine/etcd/rights.ts";
-import { certifiedShape, hashSchema } from "../proofs/certified.ts";
+import { type Certified, certifiedShape, hashSchema } from "../proofs/certified.ts";
 
 export const magicPrefix = "dstack-cluster backup ";
 export const magic = `${magicPrefix}1\n`;
@@ -104,6 +105,29 @@ export function needsStandby({ canRecover }: Pick<BackupHeader, "canRecover">): 
   return canRecover === undefined || canRecover === false;
 }
 
+/** The end of the member's log, and its wallet's signature of `describeRescue`. */
+const rescueSchema = z.object({
+  term: count,
+  index: count,
+  signature: z.string().regex(/^0x[0-9a-f]{130}$/),
+});
+export type Rescue = Readonly<z.output<typeof rescueSchema>>;
+
+/** The `logRoot` of a rescue. Its state may have entries after the checkpoint's index. */
+export const noLogRoot = `0x${"0".repeat(64)}` as const;
+
+export function describeRescue(
+  { chainId, contract, checkpoint }: Certified,
+  logEnd: Pick<Rescue, "term" | "index">,
+): string {
+  return JSON.stringify([
+    "dstack-cluster/rescue/v1",
+    [chainId, contract],
+    [checkpoint.beginning, checkpoint.index, checkpoint.logRoot, checkpoint.stateHash],
+    [logEnd.term, logEnd.index],
+  ]);
+}
+
 export const headerSchema = z.object({
   /** When the state was read, in milliseconds since the Unix epoch. */
   time: count.max(8.64e15),
@@ -121,6 +145,7 @@ export const headerSchema = z.object({
   /** A block at which the signers were members. */
   block: count,
   certified: z.object(certifiedShape),
+  rescue: rescueSchema.optional(),
   private: sealedSummarySchema.optional(),
   /** Absent in files written before 0.5.0, and if the member lacked the key. */
   endorsement: endorsementSchema.optional(),
@@ -139,8 +164,7 @@ export const summarySchema = z.object({
   missingFiles: z.array(z.string()).readonly(),
   /** The number of keys whose values no reachable member could supply. `keys` does not include them. */
   lostValues: count.default(0),
-  /** Only for the last signed state: the revision at the end of the member's log. */
-  newestRevision: count.optional(),
+  rescue: rescueSchema.optional(),
   /** The age recipients that can open the file; none if it is not encrypted. */
   recipients: z.array(z.string()).readonly(),
   bytes: count,

@@ -40,7 +40,7 @@ export function queryUncommitted<Value>(options: NodeApiOptions, query: Query<Va
   const member = requireMember(options.nodeState);
   // Uncommitted entries cannot be read on top of a half-applied entry, and the state before that entry may be very old.
   if (!member.replicated.isFullyApplied()) requireCaughtUp(options.nodeState);
-  // A member that a recovery has closed still checks root's password, and exports its last signed state.
+  // A member that a recovery has closed still checks root's password, and exports its state.
   if (member.replicated.read((_store, _moment, lookup) => lookup(progressKey)) !== null)
     throw unavailableError(restoringReason);
   const replica = member.runner.replica();

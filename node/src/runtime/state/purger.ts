@@ -17,7 +17,7 @@ import type { Journal, Log } from "../ports.ts";
 import type { Replicated } from "./replicated.ts";
 
 export type PurgerOptions = {
-  readonly replicated: Pick<Replicated, "read" | "appliedIndex" | "purge" | "replacedVersions">;
+  readonly replicated: Pick<Replicated, "read" | "appliedIndex" | "purge">;
   readonly replica: () => Pick<Replica, "log" | "durable">;
   readonly journal: Pick<Journal, "endSegment" | "removeDamagedFiles">;
   readonly nowMs: () => number;
@@ -58,7 +58,6 @@ export function createPurger({ replicated, replica, journal, nowMs, log }: Purge
       const retryMs = nowMs() + checkEveryMs;
       await waitUntil(() => nowMs() >= retryMs);
     }
-    replicated.replacedVersions.forgetErased(erasures);
     await replicated.purge({ erasures, logIndex });
     await journal.removeDamagedFiles();
     log.info({ logIndex }, "took a snapshot without the erased history");

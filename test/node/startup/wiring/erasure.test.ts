@@ -1,5 +1,5 @@
 /** A running node removes the history that a service has erased. */
-import { writeFileSync } from "node:fs";
+import { appendFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { listSegments } from "../../../../node/src/storage/scan.ts";
@@ -15,7 +15,7 @@ async function store(node: TestNode, id: string, text: string) {
   return await node.request(`POST /notes/${id}`, { text }, { headers });
 }
 
-test("an erasure survives a restart, and reaches damaged files and a signed state that no later one replaces", async () => {
+test("an erasure survives a restart, and reaches damaged files and the values that 0.7.0 kept in last-signed", async () => {
   const { serve, setClockSpeed } = createTestBed(simulator);
   const first = await serve({ SERVICES, CHECKPOINT_MS: "100" });
   const { dataDir } = first.config;
@@ -33,7 +33,7 @@ test("an erasure survives a restart, and reaches damaged files and a signed stat
   expect((await second.request(`POST /notes/${mark}/shred`)).body).toEqual({ text: mark });
   await second.stop();
   writeFileSync(join(dataDir, "snapshot.damaged.2"), mark);
-  expect(listFilesWith(dataDir, mark)).toContain(join(dataDir, "last-signed"));
+  appendFileSync(join(dataDir, "last-signed"), mark);
 
   const third = await serve(withoutCheckpoints);
   setClockSpeed(20);

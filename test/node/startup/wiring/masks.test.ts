@@ -45,7 +45,6 @@ test.each(["right", "wrong"])(
     });
     await second.stop();
     const third = await serve(withoutCheckpoints);
-    // This cancels the timer of the signed state, which so gets into the file `last-signed`.
     expect((await third.request("POST /notes/name-of-secret/shred")).body).toEqual({
       text: secret,
     });
@@ -54,9 +53,7 @@ test.each(["right", "wrong"])(
 
     const files = listAllFiles(dataDir);
     const withSecret = files.filter((path) => readUnmasked(path).includes(secret));
-    expect(new Set(withSecret.map(getKind))).toEqual(
-      new Set([".segment", ".index", "last-signed"]),
-    );
+    expect(new Set(withSecret.map(getKind))).toEqual(new Set([".segment", ".index"]));
     for (const path of files)
       for (const text of [secret, guess, "name-of-"])
         expect(readFileSync(path).includes(text), path).toBe(false);

@@ -1,6 +1,6 @@
 /** Receipts, proofs and backups from before a recovery. */
 import { expect, test } from "vitest";
-import type { BackupHeader } from "../../../../node/src/runtime/backup/format.ts";
+import { type BackupHeader, noLogRoot } from "../../../../node/src/runtime/backup/format.ts";
 import { checkSigners } from "../../../../scripts/operations/backup/signers.ts";
 import { verifyProof } from "../../../../scripts/operations/receipts/proof.ts";
 import { formatVerdict } from "../../../../scripts/operations/receipts/report.ts";
@@ -12,15 +12,16 @@ import { roster, sampleProof, sampleReceipt } from "../../commands/receipt/sampl
 const toWord = (log: string) => (log === "a" ? roster.beginning : (`0x${log.repeat(64)}` as const));
 const receipt = await sampleReceipt(7);
 
-/** @param story each recovery as the logs that it ended, and its backup's log and index: "ab>a7 c>c9" */
+/** @param story each recovery as the logs that it ended, and its backup's log and index: "ab>a7 c>c9". A rescue ends with "+" */
 function recover(story: string): SavedRoster {
   const recoveries = story.split(" ").map((text, position) => {
     const [logs = "", backup = ""] = text.split(">");
     const members = logs.includes("a") ? roster.members : [];
-    const index = Number(backup.slice(1));
+    const index = Number.parseInt(backup.slice(1), 10);
+    const logRoot = backup.endsWith("+") ? noLogRoot : receipt.checkpoint.logRoot;
     return {
       number: position + 1,
-      checkpoint: { ...receipt.checkpoint, beginning: toWord(backup.charAt(0)), index },
+      checkpoint: { ...receipt.checkpoint, beginning: toWord(backup.charAt(0)), index, logRoot },
       abandoned: { mandate: 2, beginnings: [...logs].map(toWord), members },
     };
   });
@@ -41,6 +42,9 @@ test.each([
   ["ab>b7", "unknown"],
   ["ab>b30", "kept"],
   ["ab>b6", "abandoned"],
+  ["a>a7+", "kept"],
+  ["a>a30+", "kept"],
+  ["a>a6+", "unknown"],
   ["a>e7", "unknown"],
   ["a>b7 b>b7", "unknown"],
 ])("entry 7 of log a, after the recoveries %s, is %s", async (story, history) => {

@@ -24,7 +24,7 @@ const ranges = [
 
 const inspections: Readonly<Record<string, Action<unknown>["run"]>> = {
   "a backup": (_call, node) => readBackup(node, false),
-  "a backup of the last signed state": (_call, node) => readBackup(node, true),
+  "a rescue": (_call, node) => readBackup(node, true),
   "etcd's snapshot": readSnapshot,
   "the log": async (call) => call.service.log(1, 1_000, await readFilter(call)),
   async receipts(call) {
@@ -93,8 +93,8 @@ export function drawRevision({ service }: Call): Promise<number> {
   );
 }
 
-async function readBackup({ backups }: Node, isLastSigned: boolean): Promise<unknown> {
-  const backup = await backups.open({ isLastSigned, acceptsLostValues: true });
+async function readBackup({ backups }: Node, isRescue: boolean): Promise<unknown> {
+  const backup = await backups.open({ isRescue, acceptsLostValues: true });
   try {
     const chunks: Uint8Array[] = [];
     for await (const chunk of backup.chunks) chunks.push(chunk);
