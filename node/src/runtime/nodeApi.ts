@@ -77,6 +77,8 @@ export type NodeStatus = {
   readonly unrecorded?: Unrecorded;
   /** Present while this node's log shows members as suspended. */
   readonly suspended?: readonly SuspendedMember[];
+  /** Present at a leader that commits writes on its own machine alone, although the cluster has another. */
+  readonly writesOnOneMachine?: true;
   /** The contract's newest recovery, with the revision and the time of its backup. */
   readonly recovery?: {
     readonly number: number;

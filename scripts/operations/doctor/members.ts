@@ -40,6 +40,7 @@ import { checkFiles } from "./files.ts";
 import { checkGrants } from "./grants.ts";
 import { checkOwnSeats, checkSeats, type NamedMember, nameMembers } from "./holders.ts";
 import { checkIntelUpdates, type UpdateSettings } from "./intelUpdates.ts";
+import { checkOneMachine } from "./oneMachine.ts";
 import { checkPublishedSecrets } from "./publishedSecrets.ts";
 import { checkRecovery } from "./recovery.ts";
 import { checkShares } from "./shares.ts";
@@ -128,6 +129,7 @@ export async function checkMembers(
   const [results, ...others] = await Promise.all([
     Promise.all(checks),
     checkSuspensions(namedMembers, timeoutMs),
+    checkOneMachine(namedMembers, timeoutMs),
     checkChainAccess(rpc, namedMembers, timeoutMs),
     checkDeadlines(namedMembers, timeoutMs),
     checkAppOs(namedMembers, timeoutMs),

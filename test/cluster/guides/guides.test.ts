@@ -435,6 +435,33 @@ step("recover.md needs one delay after all hosts died and the image was delisted
   expect(app.shop.foundOrders).toContain("orders/1");
 });
 
+step("recover.md loses no acknowledged write with the fuller machine", async () => {
+  await startApp();
+  const members = ".hosting.members | to_entries | group_by(.value.machine) | sort_by(length)";
+  const fields = '[.[0][0].key, .[1][0].key, .[1][0].value.machine] | join(" ")';
+  const placement = await run(`jq -r '${members} | ${fields}' deployment/deployment.json`);
+  const [remaining, leader, fullerMachine] = placement.split(" ");
+  const fault = (words: string) => run(`npx dstack-cluster fault ${words}`);
+  const diagnose = () => run("npx dstack-cluster doctor || true");
+  await fault(`handover ${leader} || true`);
+  await fault(`pause ${remaining}`);
+  expect(await diagnose()).toContain(`writes are stored only on the machine of ${leader}`);
+  await fault(`resume ${remaining}`);
+  await fault(`slow ${remaining} 200`);
+  await expect.poll(diagnose, slowly).not.toContain("writes are stored only");
+  await app?.shop.expectUndisturbed();
+
+  await run(`sh deployment/break-cloud.sh ${fullerMachine}`);
+  const [verification = "", ...backup] = findBlock("recover", "--last-signed").split("\n");
+  const [survivor = ""] = /--url '.+' --pin '.+'/.exec(await run(`${verification} || true`)) ?? [];
+  await run(backup.join("\n").replace(/--url .*/, survivor));
+  variables.set("BACKUP", "rescue.backup");
+  await expectCalls(1, () => paste("recover", "--recover"));
+  const read = `etcdctl --endpoints ${await app?.cvm.readVariable("ETCD_ENDPOINT")} get orders/1`;
+  await expect.poll(() => run(read), slowly).toBe("orders/1\n1");
+  await restartProgram();
+});
+
 step("a terminal that has not entered the workspace does not trust the simulator", async () => {
   const command = `npx dstack-cluster verify ${await run('echo "$CONTRACT"')} --rpc "$ETH_RPC_URL"`;
   // With Intel's root, it would otherwise ask Intel for collateral.

@@ -41,6 +41,7 @@ function makeLargeLog(count: number) {
 function startRunner(replica: Replica, write: Journal["write"]) {
   const journal: Partial<Journal> = { write };
   const runner = createRunner({
+    machineGuard: { filter: (next) => next, release: () => [] },
     replica,
     journal: journal as Journal,
     send: () => undefined,

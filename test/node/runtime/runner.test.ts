@@ -25,6 +25,7 @@ async function runUntilWritten(replica: Replica, input: Input, isOverloaded = ()
     isReady: () => true,
     isOverloaded,
     isAwaited: () => true,
+    machineGuard: { filter: (next) => next, release: () => [] },
     clock: () => ({ monotonicMs: 0, wallMs: 0 }),
     tickMs: 2 ** 30,
     onInternalError: (error) => expect.unreachable(String(error)),

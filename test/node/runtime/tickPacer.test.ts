@@ -19,6 +19,7 @@ async function startIdleCluster(suspectAfterMs = 1_000) {
   const getRunner = ({ bootKey }: Boot) => runners.get(bootKey) ?? expect.unreachable();
   for (const self of [a, b, c]) {
     const runner = createRunner({
+      machineGuard: { filter: (next) => next, release: () => [] },
       replica: cluster.replica(self),
       journal: journal as Journal,
       send({ to, message }) {
