@@ -59,10 +59,9 @@ export function readUnmasked(path: string): Buffer {
   return unmaskContent(bytes);
 }
 
-/** Unmasks a segment, a snapshot or the last signed state in place. */
+/** Unmasks a segment or a snapshot in place. */
 export function unmaskContent(bytes: Buffer): Buffer {
   const magic = bytes.toString("latin1", 0, 8);
-  if (magic === "dsc-sig2") unmaskBlock(bytes.subarray(magic.length));
   if (magic === magics.snapshot && hasMaskedFormat(bytes))
     unmaskBlock(bytes.subarray(preambleBytes + 4 + bytes.readUInt32BE(preambleBytes), -4));
   const header = readSegmentHeader(bytes, "a segment");

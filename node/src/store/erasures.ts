@@ -75,7 +75,7 @@ function parseRecord({ value, modRevision }: Version): Erasure {
 }
 
 /** Whether the version of `key` that was replaced at this revision is erased. */
-export function isErased(erasures: Erasures, key: Bytes, replacedAt: number): boolean {
+function isErased(erasures: Erasures, key: Bytes, replacedAt: number): boolean {
   return replacedAt <= (erasures.get(parseKeyOwner(key))?.revision ?? 0);
 }
 

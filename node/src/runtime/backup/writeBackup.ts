@@ -93,7 +93,7 @@ function* replaceByHashes(records: readonly Version[], sha256: Sha256): Steps<re
 }
 
 /** A copy without the salt. It does not read the record's own value. */
-export function replaceValue(record: Version, value: Bytes): Version {
+function replaceValue(record: Version, value: Bytes): Version {
   const { key, createRevision, modRevision, version, lease } = record;
   return {
     key,
