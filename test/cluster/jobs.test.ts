@@ -94,6 +94,10 @@ test("a job's environment variables reach its worker, and stay encrypted in tran
   const shown = await market.call<object>("GET /api/v1/jobs/:id", { params });
   expect(shown).toMatchObject({ env: expect.stringMatching(/^[0-9a-f]{608}$/) });
 
+  await market.signedCall("POST /api/v1/workers/register", { capabilities });
+  await market.call("POST /api/v1/workers/:address/verify", {
+    params: { address: market.address },
+  });
   const { signal } = new AbortController();
   const outcomes = await runWorker({
     market,

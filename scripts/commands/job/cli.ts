@@ -64,7 +64,7 @@ export function command(onTask: (task: Task) => void = () => undefined): Command
         "offers one ether for counting words",
       ],
       [
-        "job post --image …@sha256:… --reward 1 --verified-only --env API_KEY",
+        "job post --image …@sha256:… --reward 1 --env API_KEY",
         "passes this shell's API_KEY to the worker only",
       ],
       [
@@ -283,7 +283,7 @@ function withJobSpecOptions(command: Command): Command {
     .addOption(
       new Option(
         "--env <name=value>",
-        "a variable that only the worker can read; a bare name takes its value from this shell; repeatable",
+        "a secret variable, with which the job waits for a verified worker; a bare name takes its value from this shell; repeatable",
       )
         .argParser(variable)
         .default({}, "none"),

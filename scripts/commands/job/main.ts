@@ -11,7 +11,12 @@ import {
   openToSign,
   type SigningJobsOptions,
 } from "../../operations/jobs/open.ts";
-import { type JobContext, postJob, readJobFiles } from "../../operations/jobs/post.ts";
+import {
+  describeWorker,
+  type JobContext,
+  postJob,
+  readJobFiles,
+} from "../../operations/jobs/post.ts";
 import { createReputationBook } from "../../operations/jobs/reputation.ts";
 import {
   computeStartTimes,
@@ -57,10 +62,9 @@ async function runTask(options: SigningJobsOptions, task: Task): Promise<TaskOut
       await readJobFiles(request);
       if (request.notBefore !== undefined) requireFilesKept(request, request.notBefore);
       const posted = await postJob(await openToPost(options), request, printLine);
-      const waitsFor =
-        request.after || request.notBefore
-          ? "its start conditions, and then for a worker"
-          : "a worker";
+      const conditions =
+        request.after || request.notBefore ? "its start conditions, and then for " : "";
+      const waitsFor = conditions + describeWorker(request);
       const text =
         `${posted.id} waits for ${waitsFor}. Once the result is submitted, you have ${request.review} h to review it: ` +
         "after that the worker is paid, unless you have disputed the result.";

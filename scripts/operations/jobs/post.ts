@@ -95,6 +95,12 @@ export async function postJob(
   return await postFunded(context, { body, reward: request.reward, files: files.all }, log);
 }
 
+/** The kind of worker that the job waits for. */
+export function describeWorker({ env, verifiedOnly }: JobSpec): string {
+  if (Object.keys(env).length > 0) return "a verified worker, because it has secret variables";
+  return verifiedOnly ? "a verified worker" : "a worker";
+}
+
 type FundedJob = {
   readonly body: Pick<Order, "deadline" | "reviewSeconds"> & { readonly inputs: readonly string[] };
   /** In wei. */

@@ -10,6 +10,7 @@ import { UsageError } from "../../lib/command.ts";
 import type { Market } from "../worker/market.ts";
 import {
   buildDescription,
+  describeWorker,
   type JobContext,
   type JobRequest,
   type JobSpec,
@@ -74,7 +75,7 @@ export async function postSeries(
     log(`${posted.id} waits until ${formatTime(notBefore * 1_000)}`);
     jobs.push({ ...posted, notBefore });
   }
-  const text = "Each run is a separate job, which you confirm, cancel or settle separately.";
+  const text = `Each run is a separate job, which you confirm, cancel or settle separately. It waits for ${describeWorker(request)}.`;
   return { document: { jobs }, text };
 }
 
@@ -96,7 +97,8 @@ export async function schedule(
   // The offset shows how the zone was understood: EST has no summer time, and Etc/GMT+5 is west of Greenwich.
   const local =
     timeZone === "UTC" ? "" : `, which is ${formatLocalTime(nextMs, timeZone)} in ${timeZone}`;
-  return { document: stored, text: `${name} runs next at ${formatTime(nextMs)}${local}.` };
+  const text = `${name} runs next at ${formatTime(nextMs)}${local}. Each run waits for ${describeWorker(work)}.`;
+  return { document: stored, text };
 }
 
 export async function listSchedules(market: Pick<Market, "call">) {

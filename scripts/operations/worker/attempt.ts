@@ -241,7 +241,7 @@ function keepLease({
 /**
  * Fetches the variables of a claimed job. A member decrypts them and re-encrypts them for this worker only.
  *
- * Rejects with Error if the creator did not seal them correctly; RefusedError once the claim has ended
+ * Rejects with Error if the creator did not seal them correctly, or this worker is not verified; RefusedError once the claim has ended
  */
 async function fetchEnv(market: Market, { fence, job }: ClaimedJob): Promise<Env> {
   const { id, creator } = job;
@@ -251,9 +251,10 @@ async function fetchEnv(market: Market, { fence, job }: ClaimedJob): Promise<Env
   const { env } = await market
     .signedCall<{ readonly env: string }>(envRoute, request, { id })
     .catch((error: unknown) => {
-      // This refusal is caused by the job itself. Unlike other refusals, it does not mean that the claim is lost.
-      const isForeign = error instanceof RefusedError && error.code === "env.foreign";
-      throw isForeign ? new Error(`its variables: ${error.message}`) : error;
+      // Unlike other refusals, these do not mean that the claim is lost.
+      const isWithheld =
+        error instanceof RefusedError && ["env.foreign", "env.unverified"].includes(error.code);
+      throw isWithheld ? new Error(`its variables: ${error.message}`) : error;
     });
   const { chainId, contract } = market;
   const owner = { chainId, contract, service: "jobs", owner: creator } as const;

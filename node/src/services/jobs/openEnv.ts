@@ -2,7 +2,7 @@
  * Decrypts a job's sealed variables at a member, and re-encrypts them for the job's worker.
  *
  * Safety assumes: dstack gives the key only to members. Each member relies on its own replicated state to know who has
- * claimed a job.
+ * claimed a job, and whether that worker is verified.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { fillRouteParams } from "../../framework/route.ts";
@@ -11,6 +11,7 @@ import { parseInput } from "../../framework/validation.ts";
 import { sealEnv, tryOpenEnv } from "../sealedEnv.ts";
 import { requireSignature, signatureFields } from "../signed.ts";
 import { isHeld } from "./lifecycle.ts";
+import { isTrustedWith } from "./placement.ts";
 import type { Job } from "./schema.ts";
 import type { jobTables } from "./tables.ts";
 
@@ -52,6 +53,10 @@ export async function serveJobEnv(
   }
   const sealed = context.read(({ descriptions }) => descriptions.get(job.id)?.env) ?? null;
   if (sealed === null) return refuse(404, "env.none", { detail: "the job has no variables" });
+  if (!context.read((tables) => isTrustedWith(tables, job, tables.workers.get(signer)))) {
+    const detail = "expected a verified worker, or the job's provider";
+    return refuse(403, "env.unverified", { detail });
+  }
   const owner = { ...context.chain, service: "jobs", owner: job.creator } as const;
   const env = await tryOpenEnv(context, sealed, owner);
   if (env === null) {

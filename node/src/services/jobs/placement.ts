@@ -10,7 +10,7 @@ import { findWorkerAllowedToRetry, listExhaustedWorkers, listPastWorkers } from 
 import { deleteOldLogs } from "./log.ts";
 import { schedulePlanning } from "./planning.ts";
 import { reviewPostponedJob } from "./postponed.ts";
-import type { Job } from "./schema.ts";
+import type { Description, Job } from "./schema.ts";
 import {
   applyEvent,
   applyOverdueEvents,
@@ -23,6 +23,7 @@ import {
 /** The tables that a plan needs, for commands and queries alike. */
 export type PlanTables = WithStrategies & {
   readonly jobs: Rows<Job>;
+  readonly descriptions: Rows<Description>;
   readonly lookup: Rows<string>;
   readonly workers: Rows<Worker>;
 };
@@ -270,7 +271,9 @@ export function listAvailableJobs(context: PlanTables, worker: Worker): readonly
   const assignedJobs = [...context.lookup.entries(`held/${worker.address}/`)].map(([, id]) =>
     requireJob(context, id),
   );
-  const offered = assignedJobs.filter(({ status }) => status === "assigned");
+  const offered = assignedJobs.filter(
+    (job) => job.status === "assigned" && isTrustedWith(context, job, worker),
+  );
   if (findStrategy(context, "jobs") !== undefined) return offered;
   const { assignments } = plan(
     [toPlanWorker(context, worker)],
@@ -291,9 +294,26 @@ export function explainUnfit(
 ): string | null {
   if (job.paused) return "it is paused";
   if (job.chain?.isTakenBack) return "the chain took back the block that it was funded in";
-  const plannedJob = toPlanJob(job, avoid);
+  const plannedJob = toPlanJob(context, job, avoid);
   if (plannedJob === null) return "its description or its turn is still to come";
   return plan([toPlanWorker(context, worker)], [plannedJob]).waiting[0]?.why ?? null;
+}
+
+/** Whether the worker may get the job's secret variables. It can keep them, and anyone can register a worker. */
+export function isTrustedWith(
+  context: Pick<PlanTables, "descriptions">,
+  job: Job,
+  worker: Pick<Worker, "verified"> | undefined,
+): boolean {
+  return worker?.verified === true || !needsVerifiedWorker(context, job);
+}
+
+/** A job with a provider goes to no other worker, so its creator has already chosen whom to trust. */
+function needsVerifiedWorker(
+  { descriptions }: Pick<PlanTables, "descriptions">,
+  job: Job,
+): boolean {
+  return job.provider === null && descriptions.get(job.id)?.env != null;
 }
 
 /** Workers that cannot claim the job without an offer. */
@@ -308,7 +328,7 @@ function listPlannableJobs(
 ): readonly Planned[] {
   return sampleRows(context.lookup, "waiting/", plannedMax.jobs).flatMap((id) => {
     const job = requireJob(context, id);
-    return toPlanJob(job, avoid(job)) ?? [];
+    return toPlanJob(context, job, avoid(job)) ?? [];
   });
 }
 
@@ -342,7 +362,7 @@ function toPlanWorker({ jobs, lookup }: PlanTables, candidate: Worker): Host {
 }
 
 /** Returns null if the job has no description yet, or if its funding was reverted. */
-function toPlanJob(job: Job, avoid: readonly string[]): Planned | null {
+function toPlanJob(context: PlanTables, job: Job, avoid: readonly string[]): Planned | null {
   const { id, kind, requirements, minReputation, priority, provider, startByMs } = job;
   if (kind === null || requirements === null || startByMs === null || job.chain?.isTakenBack)
     return null;
@@ -352,6 +372,7 @@ function toPlanJob(job: Job, avoid: readonly string[]): Planned | null {
     kind,
     needs: { cpu, memoryMb },
     ...otherRequirements,
+    verifiedOnly: requirements.verifiedOnly || needsVerifiedWorker(context, job),
     minReputation,
     priority,
     provider,

@@ -37,7 +37,7 @@ export const description = z.strictObject({
     .optional(),
   module: cid.optional(),
   command: z.array(text).max(256).default([]),
-  /** Environment variables, sealed so that only the job's worker can read them; null if there are none. */
+  /** Sealed environment variables, or null. A job with them goes only to a verified worker, or to its `provider`. */
   env: sealedSchema("job post --env").nullable().default(null),
   inputs: z.array(cid).max(inputsMax).default([]),
   requirements,

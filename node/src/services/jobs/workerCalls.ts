@@ -9,7 +9,7 @@ import {
   requireWorker,
 } from "./findJob.ts";
 import { isFinal, leaseMs, newLease } from "./lifecycle.ts";
-import { explainUnfit } from "./placement.ts";
+import { explainUnfit, isTrustedWith } from "./placement.ts";
 import { agreeOnNames, type Submission } from "./replication.ts";
 import type { Job } from "./schema.ts";
 import { applyEvent, type JobTables, saveJob } from "./tables.ts";
@@ -22,6 +22,9 @@ export function claim(context: JobTables & JobCall, workerAddress: string): Job 
   if (job.status === "assigned" && job.worker !== workerAddress) {
     refuse(409, "job.taken", { detail: `it is offered to ${job.worker}` });
   }
+  // The worker may have lost its verification since the offer.
+  if (!isTrustedWith(context, job, worker))
+    refuse(409, "job.unfit", { detail: "expected a verified worker, because the job has secrets" });
   const unfitReason = job.status === "open" ? explainUnfit(context, worker, job) : null;
   if (unfitReason !== null)
     refuse(409, "job.unfit", { detail: `expected a worker that fits: ${unfitReason}` });

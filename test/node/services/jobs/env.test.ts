@@ -3,11 +3,11 @@ import { expect, test } from "vitest";
 import { recoverTextSigner } from "../../../../node/src/chain/signed/signatures.ts";
 import { memberWord } from "../../../../node/src/framework/memberWord.ts";
 import { isRefusal, refuse } from "../../../../node/src/framework/refusal.ts";
-import type { At } from "../../../../node/src/framework/service.ts";
+import { type At, service, z } from "../../../../node/src/framework/service.ts";
 import { generateKeyPair } from "../../../../node/src/services/hpke.ts";
 import { jobs } from "../../../../node/src/services/jobs/index.ts";
 import { serveJobEnv } from "../../../../node/src/services/jobs/openEnv.ts";
-import type { jobTables } from "../../../../node/src/services/jobs/tables.ts";
+import { jobTables } from "../../../../node/src/services/jobs/tables.ts";
 import {
   envKeyStatementText,
   openEnv,
@@ -15,7 +15,16 @@ import {
   serveEnvKey,
 } from "../../../../node/src/services/sealedEnv.ts";
 import { signCall, signerAddress } from "../../../../node/src/services/signed.ts";
-import { ann, bob, createMarket, creator, type Market } from "./market.ts";
+import {
+  ann,
+  annsAddress,
+  bob,
+  bobsAddress,
+  createMarket,
+  creator,
+  jobDescription,
+  type Market,
+} from "./market.ts";
 
 type MemberContext = At<typeof jobTables>;
 const env = { TOKEN: "hidden", text: "two\nlines" };
@@ -35,6 +44,11 @@ const fetchEnvKey = async (market: Market) =>
   };
 const sealedBy = async (market: Market, key: string) =>
   sealEnv(env, (await fetchEnvKey(market)).publicKey, ownerIn(market, key));
+
+function registerVerified(market: Market, key: string): void {
+  market.register(key);
+  market.call(`POST /api/v1/workers/${signerAddress(key)}/verify`);
+}
 
 function claim(market: Market, key: string, id: string): number {
   const { body } = market.say(key, `POST /api/v1/jobs/${id}/claim`);
@@ -62,7 +76,7 @@ function signed(market: Market, key: string, body: object, id = "j1") {
 
 test("only the worker that currently has a job can read its variables", async () => {
   const market = createMarket();
-  market.register(ann);
+  registerVerified(market, ann);
   market.register(bob);
   const sealed = await sealedBy(market, creator);
   const id = market.create({ env: sealed });
@@ -80,9 +94,80 @@ test("only the worker that currently has a job can read its variables", async ()
   expect(await requestEnv(market, call)).toBe("fence.old");
 });
 
-test("sealed variables copied into another creator's job cannot be opened", async () => {
+test("a job with variables is offered only to a verified worker, and no other can take it", async () => {
   const market = createMarket();
   market.register(ann);
+  const id = market.create({ env: await sealedBy(market, creator) });
+  await market.cluster.advance(2_000);
+  expect(market.get(`/api/v1/jobs/${id}`)).toMatchObject({ status: "open" });
+  expect(market.get("/api/v1/jobs/available", { worker: annsAddress })).toEqual([]);
+  const unfit = { status: 409, body: { code: "job.unfit" } };
+  expect(market.say(ann, `POST /api/v1/jobs/${id}/claim`)).toMatchObject(unfit);
+  const choice = { worker: annsAddress };
+  expect(market.say(creator, `POST /api/v1/jobs/${id}/assign`, choice)).toMatchObject(unfit);
+
+  registerVerified(market, bob);
+  await market.cluster.advance(2_000);
+  expect(market.get(`/api/v1/jobs/${id}`)).toMatchObject({
+    status: "assigned",
+    worker: bobsAddress,
+  });
+});
+
+test("a job's provider gets its variables without being verified", async () => {
+  const market = createMarket();
+  market.register(ann);
+  const id = market.create({ env: await sealedBy(market, creator), provider: annsAddress });
+  const fence = claim(market, ann, id);
+  expect(await requestEnv(market, signed(market, ann, { fence, publicKey }))).toMatch(
+    /^[0-9a-f]+$/,
+  );
+});
+
+test("a schedule's run with variables is not offered to an unverified worker", async () => {
+  const market = createMarket();
+  const { deadline: _deadline, ...job } = {
+    ...jobDescription,
+    env: await sealedBy(market, creator),
+  };
+  market.say(creator, "PUT /api/v1/schedules/mail", { when: "* * * * *", job });
+  await market.cluster.advance(60_000);
+  market.register(ann);
+  await market.cluster.advance(2_000);
+  expect(market.get("/api/v1/jobs/j1")).toMatchObject({ status: "open", passedBy: [] });
+});
+
+test("an unverified worker gets no variables of a job that 0.7.0 offered to it, or let it claim", async () => {
+  const earlier = service("earlier", { descriptions: jobTables.descriptions }).command(
+    "POST /env/:id",
+    { body: z.string() },
+    ({ descriptions, params, body, refuse }) =>
+      void descriptions.set(params.id, {
+        ...(descriptions.get(params.id) ?? refuse(404, "job.unknown")),
+        env: body,
+      }),
+  );
+  const market = createMarket(earlier);
+  market.register(ann);
+  market.register(bob);
+  const [claimed, offered] = [market.create(), market.create()];
+  const fence = claim(market, ann, claimed);
+  market.say(creator, `POST /api/v1/jobs/${offered}/assign`, { worker: bobsAddress });
+  const body = await sealedBy(market, creator);
+  for (const id of [claimed, offered])
+    market.cluster.call("POST /env/:id", { params: { id }, body });
+
+  expect(await requestEnv(market, signed(market, ann, { fence, publicKey }))).toBe(
+    "env.unverified",
+  );
+  expect(market.get(`/api/v1/jobs/${offered}`)).toMatchObject({ worker: bobsAddress });
+  expect(market.get("/api/v1/jobs/available", { worker: bobsAddress })).toEqual([]);
+  expect(market.say(bob, `POST /api/v1/jobs/${offered}/claim`).body.code).toBe("job.unfit");
+});
+
+test("sealed variables copied into another creator's job cannot be opened", async () => {
+  const market = createMarket();
+  registerVerified(market, ann);
   const sealed = await sealedBy(market, creator);
   const copied = { module: `bafkrei${"a".repeat(52)}`, kind: "wasm", deadline: 2_000, env: sealed };
   const requirements = { cpu: 1, memoryMb: 1 };
@@ -93,7 +178,7 @@ test("sealed variables copied into another creator's job cannot be opened", asyn
 
 test("a member that has not yet applied a worker's claim waits for it before returning the job's variables", async () => {
   const market = createMarket();
-  market.register(ann);
+  registerVerified(market, ann);
   market.create({ env: await sealedBy(market, creator) });
   const fence = claim(market, ann, "j1");
   const at = member(market);
@@ -140,7 +225,7 @@ test.each([
   [{ publicKey: "00".repeat(32) }, "request.invalid"],
 ])("an invalid worker key is refused: %j", async (fields, code) => {
   const market = createMarket();
-  market.register(ann);
+  registerVerified(market, ann);
   market.create({ env: await sealedBy(market, creator) });
   const fence = claim(market, ann, "j1");
   expect(await requestEnv(market, signed(market, ann, { fence, ...fields }))).toBe(code);
@@ -148,7 +233,7 @@ test.each([
 
 test("a job without variables returns env.none", async () => {
   const market = createMarket();
-  market.register(ann);
+  registerVerified(market, ann);
   const fence = claim(market, ann, market.create());
   expect(await requestEnv(market, signed(market, ann, { fence, publicKey }))).toBe("env.none");
 });
