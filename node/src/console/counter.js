@@ -3,7 +3,7 @@ import { ApiError, command, get } from "./api.js";
 import { h, setText, tile } from "./dom.js";
 import { count, errorMessage } from "./format.js";
 import { serialize } from "./serialize.js";
-import { askToSignIn, endSession, onSession, userName } from "./session.js";
+import { askToSignIn, onSession, userName } from "./session.js";
 
 /** @import { Panel } from "./dom.js" */
 
@@ -40,10 +40,8 @@ export function counter() {
       await command("increment");
       await load();
     } catch (error) {
-      if (error instanceof ApiError && error.status === 401) {
-        endSession();
-        askToSignIn();
-      } else setText(problem, errorMessage(error));
+      if (error instanceof ApiError && error.status === 401) askToSignIn();
+      else setText(problem, errorMessage(error));
     }
   }
 

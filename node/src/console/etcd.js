@@ -44,7 +44,6 @@ export async function requireSignIn(subject) {
 const friendlyMessages = {
   "etcdserver: user name is empty": "Permissions are on: sign in to see the store.",
   "etcdserver: permission denied": "Permission denied for this user.",
-  "etcdserver: invalid auth token": "The session has ended: sign in again.",
 };
 
 /** @param {Uint8Array} bytes */

@@ -1,12 +1,13 @@
 /**
- * The signed-in user. The token stays in this page's memory: a reload signs out.
+ * The signed-in user. The token stays in this page's memory: a reload signs out. And every session ends with a
+ * reload, so that no view, pending response or timer keeps anything for the next user.
  *
  * The token is valid at every member. But a member's host chooses its address, and a browser cannot verify a quote. So
  * after a failover to another machine, the page acts as if signed out until the user has accepted that address.
  */
 
 import { h, setText } from "./dom.js";
-import { request } from "./request.js";
+import { request, tokenEvents } from "./request.js";
 import { onSource, sourceOrigin } from "./source.js";
 
 /** @type {{ name: string, token: string, machines: Set<string> } | null} */
@@ -37,17 +38,27 @@ function sourceMachine() {
 let signInElement = null;
 
 /** Opens the dialog in which the user signs in, or continues the session at another machine. */
-export const askToSignIn = () => signInElement?.showModal();
+export const askToSignIn = () => signInElement?.isConnected && signInElement.showModal();
 
 /**
- * Calls `listener` whenever somebody has signed in or out.
+ * Calls `listener` whenever somebody has signed in, or the session is suspended or continued.
  *
  * @param {() => void} listener
  */
 export const onSession = (listener) => listeners.add(listener);
 
-/** Forgets a token that the cluster no longer accepts. */
-export const endSession = () => userName() !== null && setUser(null);
+/** @param {{ hasExpired: boolean }} state is kept for the reloaded page */
+function endSession(state) {
+  if (user === null) return;
+  user = null;
+  // The reload may take long, if the node is frozen.
+  document.body.replaceChildren();
+  // The rest of the address names what the user had opened, such as a key.
+  history.replaceState(state, "", location.pathname + location.hash.split("/")[0]);
+  location.reload();
+}
+
+const signOut = () => endSession({ hasExpired: false });
 
 /** @param {typeof user} next */
 function setUser(next) {
@@ -59,7 +70,10 @@ function setUser(next) {
 export function sessionButton(button) {
   signInElement = signInDialog();
   document.body.append(signInElement);
-  button.addEventListener("click", () => (userName() === null ? askToSignIn() : setUser(null)));
+  button.addEventListener("click", () => (userName() === null ? askToSignIn() : signOut()));
+  tokenEvents.addEventListener("rejected", () => endSession({ hasExpired: true }));
+  if (history.state?.hasExpired) askToSignIn();
+  history.replaceState(null, "");
   let shownName = userName();
   onSession(() => {
     shownName = userName();
@@ -76,10 +90,11 @@ function signInDialog() {
     autocomplete: "current-password",
     required: true,
   });
-  const problem = h("p", { class: "problem", role: "alert" });
+  const notice = history.state?.hasExpired ? "The session has ended: sign in again." : null;
+  const problem = h("p", { class: "problem", role: "alert" }, notice);
   const cancel = h("button", { type: "button", click: () => dialog.close() }, "Cancel");
   const send = h("button", { class: "main" }, "Sign in");
-  const signOut = h("button", { type: "button", click: () => finish(null) }, "Sign out");
+  const leave = h("button", { type: "button", click: signOut }, "Sign out");
   const destination = h("p", { class: "quiet" });
   const fields = h(
     "fieldset",
@@ -94,7 +109,7 @@ function signInDialog() {
     destination,
     fields,
     problem,
-    h("div", { class: "actions" }, cancel, signOut, send),
+    h("div", { class: "actions" }, cancel, leave, send),
   );
   /** @type {HTMLDialogElement} */
   const dialog = h("dialog", { "aria-labelledby": "sign-in" }, form);
@@ -111,7 +126,7 @@ function signInDialog() {
     setText(send, isResuming ? "Continue" : "Sign in");
     fields.hidden = isResuming;
     fields.disabled = isResuming;
-    signOut.hidden = !isResuming;
+    leave.hidden = !isResuming;
   }
 
   /** @param {Event} event */
