@@ -4,8 +4,18 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import type { Browser, Page, Route } from "playwright-core";
-import { afterAll, afterEach, beforeAll, beforeEach, expect, test, vi } from "vitest";
+import {
+  afterAll,
+  afterEach,
+  beforeAll,
+  beforeEach,
+  expect,
+  onTestFinished,
+  test,
+  vi,
+} from "vitest";
 import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import { livePath } from "../../node/src/http/routes/live.ts";
 import { createLayout } from "../../scripts/clusterAccess/layout.ts";
 import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
 import { main as governance } from "../../scripts/commands/governance/main.ts";
@@ -23,6 +33,7 @@ import { findAccessibilityViolations, launchBrowser, noBrowser } from "../suppor
 import { getJson, increment, leaderSeenBy } from "../support/clients.ts";
 import { createMarketClient } from "../support/market.ts";
 import { patienceMs } from "../support/patience.ts";
+import { serveHttp } from "../support/servers.ts";
 
 const positions = [0, 1, 2] as const;
 const views = [
@@ -612,6 +623,41 @@ test.each(["light", "dark"] as const)(
   },
 );
 
+test("while permissions are off, a page of another site can neither read nor change the cluster", async () => {
+  const { port } = new URL(url(0));
+  const mapped = await launchBrowser(["--host-resolver-rules=MAP *.example 127.0.0.1"]);
+  onTestFinished(() => mapped.close());
+  const page = await mapped.newPage();
+  const site = await serveHttp((_request, response) => void response.end("<!doctype html>"));
+  const tryReading = () =>
+    page.evaluate(`Promise.all([
+      fetch("${url(0)}/log").then(({ ok }) => ok, () => false),
+      new Promise((resolve) => {
+        const socket = new WebSocket("ws://127.0.0.1:${port}${livePath}");
+        socket.onmessage = () => resolve(true);
+        socket.onerror = () => resolve(false);
+      }),
+    ])`);
+  await page.goto(site);
+  expect(await tryReading()).toEqual([true, true]);
+
+  await page.goto(site.replace("127.0.0.1", "other.example"));
+  expect(await tryReading()).toEqual([false, false]);
+  const refusal = page.waitForResponse(`${url(0)}/increment`);
+  await page.evaluate(
+    `fetch("${url(0)}/increment", { method: "POST", mode: "no-cors" }).catch(() => null)`,
+  );
+  expect((await refusal).status()).toBe(403);
+
+  // The page's own name leads to the node, as after DNS rebinding.
+  await page.goto(`http://rebound.example:${port}/status`);
+  const disguises = [{}, { "accept-language": "", "user-agent": "curl", "sec-fetch-mode": "cors" }];
+  for (const headers of disguises) {
+    const read = `fetch("/log", ${JSON.stringify({ headers })}).then(({ status }) => status)`;
+    expect(await page.evaluate(read)).toBe(403);
+  }
+});
+
 test("the console asks for a sign-in when authentication is enabled", async () => {
   const page = await open(0, "#store");
   await postV3("auth/user/add", { name: "root", password: "secret" });
@@ -665,6 +711,33 @@ test("the console shows each user only what the user may read, and nothing after
   expect(await page.getByRole("table").count()).toBe(0);
 });
 
+test.each(["a sign-out", "the end of the session"])(
+  "after %s, no pane of the console keeps what the user saw",
+  async (ending) => {
+    const root = { name: "root", password: "secret" };
+    const { token } = await postV3("auth/authenticate", root);
+    await postV3("kv/put", { key: btoa("vault/db"), value: btoa("hunter2") }, token);
+    const page = await open(0, "#users");
+    await page.getByRole("button", { name: "Sign in" }).click();
+    await page.locator("dialog").getByLabel("User").fill("root");
+    await page.getByLabel("Password").fill("secret");
+    await page.keyboard.press("Enter");
+    await page.getByRole("rowheader", { name: "anna" }).waitFor();
+    await page.evaluate("location.hash = '#store/vault%2Fdb'");
+    await expect.poll(() => page.getByLabel("Value").inputValue(), patience).toBe("hunter2");
+
+    if (ending === "a sign-out") await page.getByRole("button", { name: "Sign out root" }).click();
+    else {
+      await postV3("auth/user/changepw", root, token);
+      await page.getByText("The session has ended").waitFor();
+    }
+    await page.getByText("sign in to see the store").first().waitFor();
+    const values = "[...document.querySelectorAll('input, textarea')].map(({ value }) => value)";
+    const kept = [page.url(), await page.content(), await page.evaluate(values)].join();
+    expect(kept).not.toMatch(/hunter2|vault|anna/);
+  },
+);
+
 /** @returns the stream's text so far */
 async function readUntil({ body }: Response, awaited: string): Promise<string> {
   let text = "";
@@ -675,10 +748,13 @@ async function readUntil({ body }: Response, awaited: string): Promise<string> {
   return text;
 }
 
-async function postV3(path: string, body: object): Promise<void> {
+async function postV3(path: string, body: object, token?: string): Promise<{ token?: string }> {
   const response = await fetch(`${url(0)}/v3/${path}`, {
     method: "POST",
+    headers: token === undefined ? {} : { authorization: token },
     body: JSON.stringify(body),
   });
-  expect(await response.json()).not.toHaveProperty("error");
+  const result = (await response.json()) as { token?: string };
+  expect(result).not.toHaveProperty("error");
+  return result;
 }

@@ -10,8 +10,8 @@ const executablePath = programs.find((path) => existsSync(path)) ?? programs[0];
 /** Why tests that need a browser are skipped, or null if they run. */
 export const noBrowser = existsSync(executablePath) ? null : `there is no ${executablePath}`;
 
-export function launchBrowser(): Promise<Browser> {
-  return chromium.launch({ executablePath, args: ["--no-sandbox", "--disable-gpu"] });
+export function launchBrowser(args: readonly string[] = []): Promise<Browser> {
+  return chromium.launch({ executablePath, args: ["--no-sandbox", "--disable-gpu", ...args] });
 }
 
 const axe = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");

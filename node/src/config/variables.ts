@@ -467,8 +467,9 @@ export const variables = {
       [],
     ),
     group: "clients",
-    description: "The origins of web pages that may write and sign in.",
-    whenUnset: "only the members' own origins",
+    description:
+      "The origins of web pages that may write and sign in, and read while permissions are off.",
+    whenUnset: "the members' own origins, and localhost for reads",
     setBy: "operator",
     threat: "Let its own web page send writes from users' browsers.",
   },

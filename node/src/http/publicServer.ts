@@ -26,6 +26,7 @@ import { createConnectionLimit } from "./load/connectionLimit.ts";
 import type { Guard } from "./load/guard.ts";
 import type { RateLimit } from "./load/rateLimit.ts";
 import { createShed } from "./load/shed.ts";
+import type { PageCheck } from "./message/foreignPages.ts";
 import { RequestError } from "./message/problem.ts";
 import { assignRequestId } from "./message/requestId.ts";
 import { sendRefusal } from "./requestChecks.ts";
@@ -43,6 +44,7 @@ type PublicOptions = AppOptions &
     readonly host: string;
     readonly drainMs: number;
     readonly rateLimit: RateLimit | null;
+    readonly checkPage: PageCheck;
     readonly logsRequests?: boolean;
   };
 
@@ -113,7 +115,7 @@ function serveRequests(
   guard: Guard,
   routes: readonly string[],
 ): void {
-  const { limits, count, rateLimit } = options;
+  const { limits, count, rateLimit, checkPage } = options;
   const app = createApp(options, routes);
   const routeRequest = createRouteListener(app);
   const shed = createShed(guard, options);
@@ -121,7 +123,10 @@ function serveRequests(
     assignRequestId(request, response);
     if (allowAnyOrigin(request, response)) return;
     const refusal =
-      refuseToken(request) ?? refuseAnchored(request) ?? (await rateLimit?.check(request));
+      refuseToken(request) ??
+      refuseAnchored(request) ??
+      (await checkPage(request)) ??
+      (await rateLimit?.check(request));
     if (refusal) return sendRefusal(response, refusal, count);
     if (shed(request, response)) return;
     limitBody(response, connections, options);

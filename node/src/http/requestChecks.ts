@@ -6,6 +6,7 @@ import type { Count } from "../runtime/ports.ts";
 import { otherPath } from "./app.ts";
 import type { RateLimit } from "./load/rateLimit.ts";
 import { applyCors } from "./message/cors.ts";
+import type { PageCheck } from "./message/foreignPages.ts";
 import { createMemberOriginCheck } from "./message/memberOrigins.ts";
 import { problemResponse, type RequestError } from "./message/problem.ts";
 import { assignRequestId, writeResponse } from "./message/requestId.ts";
@@ -16,6 +17,7 @@ type RequestCheckOptions = {
   /** Origins whose web pages may change things, besides this node's own. */
   readonly origins?: readonly string[];
   readonly rateLimit: RateLimit | null;
+  readonly checkPage: PageCheck;
 };
 
 /** Calls `next` for an admitted request, and responds to all others itself. */
@@ -30,6 +32,7 @@ export function createRequestChecks({
   count,
   origins = [],
   rateLimit,
+  checkPage,
 }: RequestCheckOptions): RequestChecks {
   const originPolicy = { service, origins, isMemberOrigin: createMemberOriginCheck(service) };
   return (request, response, next) => {
@@ -39,7 +42,8 @@ export function createRequestChecks({
       if (refusal === null) next();
       else sendRefusal(response, refusal, count);
     };
-    const refusal = rateLimit?.check(request) ?? null;
+    const checkRate = () => rateLimit?.check(request) ?? null;
+    const refusal = checkPage(request)?.then((refused) => refused ?? checkRate()) ?? checkRate();
     if (refusal instanceof Promise) void refusal.then(decide);
     else decide(refusal);
   };

@@ -6,6 +6,7 @@
  * to its enclave, and no quorum has to pass. A path never leads to another member.
  */
 import { createServer, type IncomingMessage, type Server } from "node:http";
+import { isFromForeignPage } from "../../../node/src/http/message/foreignPages.ts";
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
 import { get } from "../../clusterAccess/request.ts";
 import { PinMismatchError } from "../../clusterAccess/tls.ts";
@@ -67,7 +68,9 @@ export async function serveMetrics(port: number, options: VerifyOptions): Promis
     if (error instanceof PinMismatchError || waitMs > retryMs) void reverify();
   }
 
-  async function respond({ url = "", headers }: IncomingMessage): Promise<Response> {
+  async function respond(request: IncomingMessage): Promise<Response> {
+    if (isFromForeignPage(request)) return { status: 403, text: "web pages may not read this\n" };
+    const { url = "", headers } = request;
     const [path] = url.split("?");
     if (path === "/readyz") return { status: 200, text: "ok\n" };
     if (path === "/metrics") return formatOwnMetrics(last);

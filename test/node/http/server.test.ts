@@ -27,7 +27,7 @@ const forms: [name: string, headers: string[], body?: string][] = [
   ["broken JSON", [json], '{"by": 5'],
   ["another type", ["content-type: text/plain"], "5"],
   ["no type", [], "{}"],
-  ["the site of a page", ["origin: https://elsewhere.example"]],
+  ["the site of a page", ["origin: http://localhost:3000"]],
   ["a compressed body", [json, "content-encoding: gzip"], "\u001f\u008b"],
 ];
 
@@ -64,7 +64,7 @@ function failWithBug(): never {
 
 test.each([
   ["no header", "host: node", {}, 200],
-  ["the site of a page", "host: node\r\norigin: https://elsewhere.example", {}, 200],
+  ["a local page", "host: node\r\norigin: http://localhost:3000", {}, 200],
   ["the node's own site", "host: localhost\r\norigin: http://localhost", {}, 200],
   ["an impossible host", "host: a b", {}, 400],
   ["an impossible port", "host: node:99999", {}, 400],
@@ -354,7 +354,7 @@ test("web pages of other sites cannot change anything, however the browser sends
     return Number((await nextResponse(socket)).split(" ")[1]);
   };
   const form = ["content-type: text/plain"];
-  const page = [...form, "origin: https://elsewhere.example"];
+  const page = [...form, "origin: http://localhost:3000"];
   expect([await send("/v3/kv/put", page), await send("/v3/kv/put", form)]).toEqual([400, 200]);
   expect([await send("/increment", page), await send("/increment", form)]).toEqual([403, 400]);
 });

@@ -1,5 +1,6 @@
 /**
- * CORS and cross-site request protection: web pages of other sites may read, but not change anything.
+ * CORS and cross-site request protection: web pages of other sites may read, but not change anything. While
+ * permissions are off, foreignPages.ts refuses them altogether.
  *
  * Browsers let any page send, without a preflight request, whatever an HTML form could send. They name the page's site
  * in `Origin`, which other programs leave out. A site may make changes if it is listed, or if it is this node or
@@ -48,7 +49,7 @@ export function applyCors(
 }
 
 /** Whether the connection would give a page the access of its user's `connect`, or of a client certificate. */
-function lendsAccess({ socket }: IncomingMessage): boolean {
+export function lendsAccess({ socket }: IncomingMessage): boolean {
   const connection = getConnection(socket);
   if (!(connection instanceof TLSSocket)) return false;
   return findTunnel(connection) !== null || connection.getPeerX509Certificate() !== undefined;
@@ -68,17 +69,19 @@ const preflight = {
  */
 function isOwnOrigin(
   origin: string,
-  { headers, socket }: IncomingMessage,
+  request: IncomingMessage,
   service: OriginPolicy["service"],
 ): boolean {
-  const connection = getConnection(socket);
-  // A browser reaches `connect` over plain HTTP.
-  const scheme =
-    connection instanceof TLSSocket && findTunnel(connection) === null ? "https" : "http";
   const host = URL.parse(origin)?.hostname.replace(/^\[|\]$/g, "") ?? "";
   const isAddress = host === "localhost" || isIP(host) !== 0;
-  if (isAddress && origin === `${scheme}://${headers.host}`) return true;
+  if (isAddress && origin === `${getScheme(request)}://${request.headers.host}`) return true;
   return origin === service.status().node.endpoint;
+}
+
+/** The scheme that the client has used. A browser reaches `connect` over plain HTTP. */
+export function getScheme({ socket }: IncomingMessage): string {
+  const connection = getConnection(socket);
+  return connection instanceof TLSSocket && findTunnel(connection) === null ? "https" : "http";
 }
 
 /** @returns why a request that would change something is refused; null if it is not */

@@ -1,7 +1,7 @@
 /**
  * The stream behind the console: one document a second over a WebSocket, and another at once when the leader changes.
  *
- * Pages of any origin may read it, like `/status`: it takes no token, shows no keys, and accepts no messages. All
+ * Web pages may read it like `/status`: it takes no token, shows no keys, and accepts no messages. All
  * streams share one document, so a stream costs one write a second.
  *
  * Liveness assumes: a client that reads nothing for a while is disconnected, so it cannot block the node.

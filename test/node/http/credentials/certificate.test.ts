@@ -131,6 +131,13 @@ test("a web page cannot use the browser's client certificate", async () => {
   }
 });
 
+test("a page that sends no Origin cannot use the connection's certificate either", async () => {
+  const { post } = await startStore();
+  const root = await operators.issue({ subject: "CN=root" });
+  const embedded = { "sec-fetch-mode": "no-cors", "sec-fetch-site": "cross-site" };
+  expect(await post("/v3/auth/user/list", {}, root, embedded)).toContain("request.origin");
+});
+
 test.each<[string, CertificateOptions]>([
   ["has expired", { subject: "CN=root", endsInMs: -1_000 }],
   ["is only for server authentication", { subject: "CN=root", isForServers: true }],

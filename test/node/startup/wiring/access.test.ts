@@ -78,8 +78,50 @@ test("CORS_ORIGINS: only the pages of these origins may write", async () => {
     const sendFrom = async (origin: string) =>
       (await node.request(route, body, { headers: { origin } })).status;
     expect(await sendFrom("https://app.example"), route).toBeLessThan(300);
-    expect(await sendFrom("https://other.example"), route).toBe(refusal);
+    expect(await sendFrom("http://localhost:3000"), route).toBe(refusal);
   }
+});
+
+test("while permissions are off, a foreign page can read nothing, and other clients can", async () => {
+  const node = await createTestBed(simulator).serve({ CORS_ORIGINS: "http://app.example" });
+  const browser = { "accept-language": "en" };
+  const embedded = { "sec-fetch-mode": "no-cors", "sec-fetch-site": "cross-site" };
+  const upgrade = { connection: "upgrade", upgrade: "websocket" };
+  const refused = [
+    { origin: "https://other.example" },
+    { origin: "null" },
+    { origin: "http://localhost.other.example" },
+    { origin: "http://203.0.113.1" },
+    { host: "rebound.example", origin: "http://rebound.example" },
+    { host: "rebound.example", ...browser },
+    { host: "rebound.example", "user-agent": "Mozilla/5.0 AppleWebKit/537.36" },
+    { host: "127.0.0.1.rebound.example", "accept-language": "" },
+    { ...embedded, referer: "https://other.example/" },
+    embedded,
+  ];
+  const admitted = [
+    { origin: "http://localhost:3000" },
+    { origin: "http://[::1]:3000" },
+    { origin: "http://app.example" },
+    { host: "app.example", ...browser },
+    { host: "node1:8081", ...browser },
+    { host: "192.168.1.2:8081", ...browser },
+    { host: "proxy.example", origin: "https://proxy.example" },
+    { ...embedded, referer: "http://localhost:3000/" },
+    { "sec-fetch-mode": "navigate", "sec-fetch-site": "cross-site" },
+    // curl, and Node.js's fetch.
+    { host: "node1.cluster.example" },
+    { host: "node1.cluster.example", "accept-language": "*", "sec-fetch-mode": "cors" },
+  ];
+  const read = async (route: string, headers: Readonly<Record<string, string | undefined>>) =>
+    (await node.request(route, undefined, { headers })).status;
+  for (const route of ["GET /status", "GET /log", "GET /version"]) {
+    for (const headers of refused)
+      expect(await read(route, headers), JSON.stringify(headers)).toBe(403);
+    for (const headers of admitted)
+      expect(await read(route, headers), JSON.stringify(headers)).toBe(200);
+  }
+  expect(await read(`GET ${livePath}`, { ...upgrade, origin: "https://other.example" })).toBe(403);
 });
 
 test("RATE_LIMIT, TRUSTED_PROXIES: each client behind a trusted proxy has its own limit, and no other client can name one", async () => {

@@ -143,9 +143,20 @@ test("public writes count against the anonymous share", async () => {
   expect((await request("PUT /items/more")).body).toMatchObject({ code: "anonymous.full" });
 });
 
-test("pages of any origin may call the port, and read its refusals", async () => {
-  const { url } = await servePublic();
+test("while permissions are off, only local pages may call the port", async () => {
+  const { request } = await servePublic({ ROOT_PASSWORD: "" });
+  const sendFrom = async (route: string, origin: string) =>
+    (await request(route, undefined, { headers: { origin } })).status;
+  for (const route of ["GET /status", "POST /increment"]) {
+    expect(await sendFrom(route, "http://localhost:3000")).toBe(200);
+    expect(await sendFrom(route, "https://page.example")).toBe(403);
+  }
+});
+
+test("with permissions on, pages of any origin may call the port, and read its refusals", async () => {
+  const { node, url } = await servePublic();
   const origin = "https://page.example";
+  expect((await node.request("GET /status", undefined, { headers: { origin } })).status).toBe(200);
   const headers = { origin, "access-control-request-method": "PUT" };
   const responses = [
     await fetch(`${url}/items/a`, { method: "OPTIONS", headers }),
