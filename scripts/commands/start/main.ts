@@ -23,6 +23,7 @@ import { connectToForeground, type ServingOutput, startInBackground } from "./ba
 import { parseStartOptions, type StartOptions } from "./cli.ts";
 import { advanceClockForJobs } from "./clock.ts";
 import { formatOverview, toDocument } from "./overview.ts";
+import { reportServiceFailures } from "./serviceFailures.ts";
 
 const initialParentPid = process.ppid;
 const watchIntervalMs = 500;
@@ -122,6 +123,7 @@ async function run(options: StartOptions, context: RunContext): Promise<boolean>
       stopSignal,
     );
     runningCluster = cluster;
+    using _failures = watcher && reportServiceFailures(cluster, report);
     const awaited = await fetchAwaitedRecovery([firstNodeUrl(cluster)]);
     if (awaited === null) {
       report(`serving    all ${cluster.positions().length} nodes are ready`);

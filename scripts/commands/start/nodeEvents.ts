@@ -54,7 +54,7 @@ export function createNodeEventReader(folder: string, sinceMs: number): ReadEven
 }
 
 /** The file stays open, so its last lines can be read after it was renamed or deleted. */
-function followLog(node: string, file: string): ReadEvents {
+export function followLog(node: string, file: string): ReadEvents {
   let descriptor: number | null = null;
   let unfinished = Buffer.alloc(0);
 

@@ -58,11 +58,12 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-test("a private service's error is logged in full, and its caller does not get it", async () => {
+test("a private service's error is logged and printed in full, and its caller does not get it", async () => {
   const { status, text } = await post(`${urls[0]}/wrong`, {}, patienceMs);
   expect([status, text]).toEqual([500, expect.not.stringContaining("expected string")]);
   const log = join(folder, "data/logs/node1.log");
   await expect.poll(() => readFileSync(log, "utf8")).toContain("expected string");
+  await expect.poll(start.output).toMatch(/error: node\d: a service failed .*expected string/s);
 });
 
 test("the last of several saves is served, and the data stay", async () => {
