@@ -9,13 +9,16 @@ import { type DeploymentSpec, groups } from "../../../node/src/services/deployme
 export type Difference = { readonly field: string; readonly from?: unknown; readonly to?: unknown };
 
 const nestedFields: readonly string[] = [...groups, "env", "health"];
-const sealedFields = ["sealedEnv", "registryAuth"];
+const sealedFields = ["sealedEnv", "sealedComposeEnv", "registryAuth"];
 
 export function diffSpecs(before: DeploymentSpec, after: DeploymentSpec): readonly Difference[] {
   const [old, updated] = [flattenSpec(before), flattenSpec(after)];
   return [...new Set([...old.keys(), ...updated.keys()])].flatMap((field) => {
     const [from, to] = [old.get(field), updated.get(field)];
     if (isDeepStrictEqual(from, to)) return [];
+    // The value may be a password that is sealed from now on.
+    if (field.startsWith("env.") && to === undefined && after.sealedComposeEnv !== undefined)
+      return { field, from: "not sealed" };
     // Sealed values are long and unreadable.
     return sealedFields.includes(field)
       ? { field, from: from && "sealed", to: to && "sealed anew" }

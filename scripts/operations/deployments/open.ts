@@ -55,6 +55,13 @@ export async function openCluster(options: OpenClusterOptions) {
       const scope = { ...domain, service: "deployments", owner } as const;
       return verifyKeyAndSeal(await fetchSealingKey(), rpc, env, scope);
     },
+    /** Whether two ciphertexts of that deployment hold the same variables. Only members can tell. */
+    async isSameEnv(name: string, before: string, after: string): Promise<boolean> {
+      const body = Buffer.from(JSON.stringify({ name, before, after }));
+      const path = "/api/v1/deployments/env/compare";
+      const bytes = await transferBytes({ failover, token }, "POST", path, { body });
+      return (JSON.parse(Buffer.from(bytes).toString()) as { isSame: boolean }).isSame;
+    },
     /** Differs whenever what was sealed for one cluster may not open in the other, as after a restore. */
     async fetchSealingId(): Promise<string> {
       const { chainId, contract } = await fetchDomain(members, options.contract ?? null);

@@ -3,7 +3,7 @@ import { hash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { RefusedError } from "../../../node/client/index.ts";
 import { parseInput } from "../../../node/src/framework/validation.ts";
-import { indentFurtherLines } from "../../../node/src/runtime/lib/printable.ts";
+import { indentFurtherLines, printable } from "../../../node/src/runtime/lib/printable.ts";
 import type { FileEntry } from "../../../node/src/services/deployments/files.ts";
 import { loginOwner } from "../../../node/src/services/deployments/registry.ts";
 import {
@@ -30,14 +30,16 @@ import { type DeploymentView, fetchDeployment } from "./wait.ts";
  * default; `changes` and `current`: null if the deployment is new
  */
 export async function buildRequest(
-  cluster: Pick<Cluster, "call" | "seal" | "fetchSealingId" | "lookUpImage">,
+  cluster: Pick<Cluster, "call" | "seal" | "isSameEnv" | "fetchSealingId" | "lookUpImage">,
   request: DeploymentRequest,
 ) {
   const { name, secrets, login, compose } = request;
   const current = await findDeployment(cluster, name);
   const currentSpec = current?.spec ?? null;
   const base = currentSpec !== null && compose ? keepNonComposeFields(currentSpec) : currentSpec;
-  const { settings, warnings } = dropPlainSecrets(request, base?.env, currentSpec?.env);
+  const { settings, warnings } = compose
+    ? await sealComposeEnv(cluster, request, currentSpec)
+    : dropPlainSecrets(request, currentSpec?.env);
   const fullSpec =
     base === null ? settings : { ...mergeFields(base, settings), image: settings.image };
   const parsed = parseInput(namedSpec, "deployment", { ...fullSpec, name });
@@ -72,36 +74,44 @@ export async function buildRequest(
 
 export type BuiltRequest = DeploymentRequest & Awaited<ReturnType<typeof buildRequest>>;
 
+type SafeSettings = { readonly settings: SpecInput; readonly warnings: readonly string[] };
+
 /**
- * A variable that is sealed must not be stored in clear as well. The sealed names are not recorded, so a later run of the
- * same file without --secret would store it again. That is why YAML is refused. The other forms get a warning.
- *
- * @param keptEnv the variables that hold unless the request has its own
- * @throws UsageError
+ * Compose files hold passwords among their variables, so all are sealed. Unchanged variables keep their ciphertext, so
+ * that the replicas keep running.
  */
+async function sealComposeEnv(
+  cluster: Pick<Cluster, "seal" | "isSameEnv">,
+  { name, settings: { env = {}, ...settings } }: DeploymentRequest,
+  currentSpec: DeploymentSpec | null,
+): Promise<SafeSettings> {
+  const warnings = warnOfPlainValues(name, Object.keys(currentSpec?.env ?? {}));
+  if (Object.keys(env).length === 0) return { settings, warnings };
+  const before = currentSpec?.sealedComposeEnv;
+  const after = await cluster.seal(env, name);
+  const isSame = before !== undefined && (await cluster.isSameEnv(name, before, after));
+  return { settings: { ...settings, sealedComposeEnv: isSame ? before : after }, warnings };
+}
+
+/** A variable that is sealed must not be stored in clear as well. */
 function dropPlainSecrets(
-  { name, settings, secrets, compose }: DeploymentRequest,
-  keptEnv: Env = {},
+  { name, settings, secrets }: DeploymentRequest,
   storedEnv: Env = {},
-): { readonly settings: SpecInput; readonly warnings: readonly string[] } {
+): SafeSettings {
   const isSecret = (variable: string) => Object.hasOwn(secrets, variable);
-  const listSecrets = (env: Env) => Object.keys(env).filter(isSecret).join(", ");
-  const [requested, stored] = [listSecrets(settings.env ?? {}), listSecrets(storedEnv)];
-  if (requested && compose?.isJson === false) {
-    throw new UsageError(
-      `nothing was changed, because ${name} has ${requested} both as a secret and as a plain variable, ` +
-        "which anyone who may read the store could read. Remove it from `environment`, `env_file` or --env",
-    );
-  }
-  const warnings = [
-    requested &&
-      `${name}: ${requested} is only sealed now. Remove the plain variable, or a run without --secret stores it in clear.`,
-    stored &&
-      `${name}: The plain value of ${stored} stays readable in earlier versions. Do not use that value again.`,
-  ].filter((warning) => warning !== "");
-  if (warnings.length === 0) return { settings, warnings };
-  const plain = Object.entries(settings.env ?? keptEnv).filter(([variable]) => !isSecret(variable));
+  const warnings = warnOfPlainValues(name, Object.keys(storedEnv).filter(isSecret));
+  const variables = Object.entries(settings.env ?? storedEnv);
+  const plain = variables.filter(([variable]) => !isSecret(variable));
+  if (plain.length === variables.length) return { settings, warnings };
   return { settings: { ...settings, env: Object.fromEntries(plain) }, warnings };
+}
+
+function warnOfPlainValues(name: string, variables: readonly string[]): readonly string[] {
+  if (variables.length === 0) return [];
+  const list = printable(variables.join(", "));
+  return [
+    `${name}: The plain value of ${list} stays readable in earlier versions. Replace every password among them.`,
+  ];
 }
 
 /** Members remember the image that a tag named when it was deployed. This checks whether it still names that image. */

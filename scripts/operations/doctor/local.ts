@@ -26,6 +26,7 @@ import { checkFiles } from "./files.ts";
 import { checkGrants } from "./grants.ts";
 import { checkEngine } from "./machine.ts";
 import { checkClientEndpoint, checkGas } from "./members.ts";
+import { checkPlainVariables } from "./plainVariables.ts";
 import { checkRecovery } from "./recovery.ts";
 import { checkShares } from "./shares.ts";
 import { checkSpeed } from "./speed.ts";
@@ -77,6 +78,7 @@ export async function checkLocalCluster(
     checkFiles(members, timeoutMs),
     checkShares(members, timeoutMs),
     checkEffects(members, timeoutMs),
+    checkPlainVariables(members, timeoutMs),
     checkStandby(members, timeoutMs),
     dockerSocket === undefined ? [] : checkEngine(dockerSocket),
   ];

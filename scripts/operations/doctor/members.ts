@@ -41,6 +41,7 @@ import { checkGrants } from "./grants.ts";
 import { checkOwnSeats, checkSeats, type NamedMember, nameMembers } from "./holders.ts";
 import { checkIntelUpdates, type UpdateSettings } from "./intelUpdates.ts";
 import { checkOneMachine } from "./oneMachine.ts";
+import { checkPlainVariables } from "./plainVariables.ts";
 import { checkPublishedSecrets } from "./publishedSecrets.ts";
 import { checkRecovery } from "./recovery.ts";
 import { checkShares } from "./shares.ts";
@@ -142,6 +143,7 @@ export async function checkMembers(
     ),
     checkShares(namedMembers, timeoutMs),
     checkEffects(namedMembers, timeoutMs),
+    checkPlainVariables(namedMembers, timeoutMs),
     checkStandby(namedMembers, timeoutMs),
     checkGrants({ endpoints: [rpc], cluster, members, timeoutMs }),
   ]);

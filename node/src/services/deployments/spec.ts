@@ -131,6 +131,8 @@ const template = {
     .default({}),
   /** More variables, which only members can read. They take precedence over `env`. */
   sealedEnv: sealedSchema("run --secret").nullable().default(null),
+  /** The variables of a Compose file, sealed. They are apart from `sealedEnv`, which outlives a change of the file. */
+  sealedComposeEnv: sealedSchema("run --file").optional(),
   /** A replica without ports has no network. `published` is the port on the member; null picks any free port. */
   ports: boundedList(
     z.strictObject({ port, published: port.nullable().default(null) }),
@@ -363,8 +365,15 @@ export function mergeFields(
 }
 
 /** Whether the spec holds anything that is sealed to the cluster's key. */
-export function hasSealedValues({ sealedEnv, registryAuth, files = [] }: DeploymentSpec): boolean {
-  return sealedEnv !== null || registryAuth !== null || files.some(({ kind }) => kind === "secret");
+export function hasSealedValues(spec: DeploymentSpec): boolean {
+  const { registryAuth, files = [] } = spec;
+  return (
+    hasSealedVariables(spec) || registryAuth !== null || files.some(({ kind }) => kind === "secret")
+  );
+}
+
+export function hasSealedVariables({ sealedEnv, sealedComposeEnv }: Template): boolean {
+  return sealedEnv !== null || sealedComposeEnv !== undefined;
 }
 
 /** Whether two templates are equal, and so produce the same containers. */

@@ -25,7 +25,7 @@ export function formatNotes(services: readonly ComposeService[]): readonly strin
 }
 
 function* listDifferences(settings: SpecInput, isTask: boolean) {
-  const { resources = {}, policy, health, volumes = [], files = [], env = {} } = settings;
+  const { resources = {}, policy, health, volumes = [], files = [] } = settings;
   const defaults = deploymentSpec.shape.resources.parse(undefined);
   if (resources.memoryMb === undefined) {
     yield `Memory is limited to ${defaults.memoryMb} MB. Set mem_limit for more`;
@@ -41,9 +41,5 @@ function* listDifferences(settings: SpecInput, isTask: boolean) {
   if (volumes.length > 0) yield "Volumes stay on one member. While it is down, the service waits";
   if (files.some(({ kind }) => kind === "file")) {
     yield "Mounted files are copied now, and anyone who may read the store can read them";
-  }
-  const sensitive = Object.keys(env).filter((name) => /(PASSWORD|SECRET|TOKEN|_KEY)$/i.test(name));
-  if (sensitive.length > 0) {
-    yield `Anyone who may read the store can read ${sensitive.join(", ")}. Use \`secrets\` or --secret`;
   }
 }

@@ -20,6 +20,7 @@ export const composeFields: readonly string[] = [
   "command",
   "entrypoint",
   "env",
+  "sealedComposeEnv",
   "ports",
   "egress",
   "resources",

@@ -122,6 +122,7 @@ export const uncompared: Readonly<Record<string, string>> = {
   "POST /@cluster/effects/give-up": "needs an effect that waits for a transaction",
   "POST /@cluster/effects/release": "needs a recovery",
   "POST /api/v1/jobs/{id}/env": "needs variables that are sealed to the cluster's key",
+  "POST /api/v1/deployments/env/compare": "needs variables that are sealed to the cluster's key",
   "POST /api/v1/benchmark/start": "starts a load",
   "POST /api/benchmarks/start": "starts a load",
 };

@@ -19,28 +19,13 @@ function build(overrides: object, storedEnv = {}) {
 }
 
 test.each([
-  ["--env", { settings: { image, env } }, {}, "a run without --secret"],
-  [
-    "a JSON project",
-    { settings: { image, env }, compose: { isJson: true } },
-    {},
-    "a run without --secret",
-  ],
-  ["the running version", {}, env, "stays readable in earlier versions"],
-])(
-  "a secret replaces the plain variable from %s, with a warning",
-  async (_, request, stored, warning) => {
-    const { body, fullSpec, warnings } = await build(request, stored);
-    for (const sent of [body, fullSpec])
-      expect([sent.env, sent.sealedEnv]).toEqual([{ MODE: "fast" }, "0000"]);
-    expect(warnings).toEqual([expect.stringContaining(warning)]);
-  },
-);
-
-test("a secret that a YAML project also sets is refused", async () => {
-  await expect(build({ settings: { image, env }, compose: { isJson: false } })).rejects.toThrow(
-    "has PASSWORD both as a secret and as a plain variable",
-  );
+  ["--env", { settings: { image, env } }, {}, []],
+  ["the running version", {}, env, [expect.stringContaining("stays readable in earlier versions")]],
+])("a secret replaces the plain variable from %s", async (_, request, stored, expected) => {
+  const { body, fullSpec, warnings } = await build(request, stored);
+  for (const sent of [body, fullSpec])
+    expect([sent.env, sent.sealedEnv]).toEqual([{ MODE: "fast" }, "0000"]);
+  expect(warnings).toEqual(expected);
 });
 
 test("a secret with a new name leaves the plain variables alone", async () => {

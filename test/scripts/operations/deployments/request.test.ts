@@ -31,6 +31,7 @@ function clusterWith(
   return {
     call: call as unknown as Cluster["call"],
     seal: async () => "sealed",
+    isSameEnv: async () => false,
     fetchSealingId: async () => "key",
     lookUpImage: async () => lookup,
   };

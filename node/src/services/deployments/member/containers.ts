@@ -2,10 +2,12 @@
  * Manages the containers of a member's workloads. They are found by their labels, and other containers are never
  * touched.
  */
+
 import { stat } from "node:fs/promises";
 import { setTimeout as pause } from "node:timers/promises";
 import { findNetworkProject, replicaHostName } from "../project/services.ts";
 import type { Template } from "../spec.ts";
+import { hasSealedVariables } from "../spec.ts";
 import type { Replica } from "../tables.ts";
 import { publishedUrl } from "../urls.ts";
 import {
@@ -267,7 +269,7 @@ export async function createContainer(
     ...(endpoints && { NetworkingConfig: { EndpointsConfig: endpoints } }),
   };
   const id = await createNamedContainer(workloadHost, replicaKey.replace("/", "-"), body).catch(
-    template.sealedEnv === null ? rethrow : rethrowRedacted,
+    hasSealedVariables(template) ? rethrowRedacted : rethrow,
   );
   // Before version 25, an engine creates a container with only one network.
   if (projectNetwork !== null && outerNetwork !== null) {

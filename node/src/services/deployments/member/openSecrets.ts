@@ -16,12 +16,23 @@ const envSchema = templateSchema.shape.env;
  * @throws Error if the variables were sealed to another key, or are invalid
  */
 export async function decryptEnv(context: MemberContext, { name, spec }: Deployment): Promise<Env> {
-  if (spec.sealedEnv === null) return spec.env;
-  const sealed = await tryDecrypt(context, spec.sealedEnv, name);
+  return {
+    ...(spec.sealedComposeEnv && (await decryptVariables(context, spec.sealedComposeEnv, name))),
+    ...spec.env,
+    ...(spec.sealedEnv && (await decryptVariables(context, spec.sealedEnv, name))),
+  };
+}
+
+async function decryptVariables(
+  context: MemberContext,
+  ciphertext: string,
+  name: string,
+): Promise<Env> {
+  const sealed = await tryDecrypt(context, ciphertext, name);
   if (sealed === null) {
     throw new Error(`expected variables that were sealed to this cluster's key, for ${name}`);
   }
-  if (envSchema.safeParse(sealed).success) return { ...spec.env, ...sealed };
+  if (envSchema.safeParse(sealed).success) return sealed;
   throw new Error(
     "expected sealed variables that a program can have: at most 500, named without = and NUL, with values without NUL of at most 65536 characters",
   );

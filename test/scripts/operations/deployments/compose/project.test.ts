@@ -110,7 +110,7 @@ test("where the file is silent, Compose's defaults hold", async () => {
 
 test("where the cluster's defaults differ, a note names the services", async () => {
   const limited = { image: "db:1", cpus: 1, mem_limit: "1073741824", restart: "always" };
-  const web = { image: "web:1", environment: { DB_PASSWORD: "x", DB_PASSWORD_FILE: "/x" } };
+  const web = { image: "web:1" };
   const notes = formatNotes(await readServices({ name: "shop", services: { db: limited, web } }));
   expect(notes).toEqual(
     expect.arrayContaining([
@@ -118,7 +118,6 @@ test("where the cluster's defaults differ, a note names the services", async () 
       "web: CPUs are limited to 0.5. Set cpus for more.",
       expect.stringMatching(/^web: Not restarted after it exits/),
       expect.stringMatching(/^db: A replica is restarted if it keeps failing/),
-      expect.stringMatching(/^web: Anyone who may read the store can read DB_PASSWORD\./),
     ]),
   );
 });
