@@ -58,6 +58,14 @@ function endSession(state) {
   location.reload();
 }
 
+const checkEveryMs = 3_000;
+
+/** Some views send nothing while they are open. A hidden page sends nothing either, so its token can expire. */
+function checkSession() {
+  if (userName() === null || document.hidden) return;
+  request("v3/auth/status", { method: "POST", body: {}, credentials }).catch(() => undefined);
+}
+
 const signOut = () => endSession({ hasExpired: false });
 
 /** @param {typeof user} next */
@@ -72,6 +80,7 @@ export function sessionButton(button) {
   document.body.append(signInElement);
   button.addEventListener("click", () => (userName() === null ? askToSignIn() : signOut()));
   tokenEvents.addEventListener("rejected", () => endSession({ hasExpired: true }));
+  setInterval(checkSession, checkEveryMs);
   if (history.state?.hasExpired) askToSignIn();
   history.replaceState(null, "");
   let shownName = userName();
