@@ -224,6 +224,8 @@ const commandLine = (...args: readonly string[]) => [
   ...args,
   "--url",
   members.cluster.nodes[0]?.url ?? "",
+  "--data-dir",
+  members.dataDir,
 ];
 
 /** @returns its output and errors, whatever its exit code */
@@ -266,7 +268,9 @@ test("a Compose service keeps its volume through update, rollback and removal, u
   }
   await expect.poll(() => followed, patience).toContain("| has a\n");
 
-  expect(await cli(["run", "--file", "-"], file("b"))).toContain('+ env.VERSION: "b"');
+  expect(await cli(["run", "--file", "-"], file("b"))).toContain(
+    '+ sealedComposeEnv: "sealed anew"',
+  );
   expect(await cli(["deployment", "rollback", name, "--to", "1"])).toContain("healthy: 1 of 1");
   await expect
     .poll(() => followed.match(/has.*/g), patience)
