@@ -10,7 +10,7 @@ const noSpace = { fault: { reason: expect.stringContaining("database space excee
 const note = z.object({ id: z.string(), length: z.int() });
 const open = { open: true, body: note };
 
-const board = service("board", { notes: table(z.string()) });
+const board = service("board", { notes: table(z.string(), { guarded: false }) });
 const growTimer: Timer<number> = board.timer(
   "grow",
   z.int(),

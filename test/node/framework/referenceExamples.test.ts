@@ -25,10 +25,10 @@ test("the timer of `trials` ends a trial after a minute, and starts the effect",
   expect(cluster.effects()).toMatchObject([{ name: "tell", input: { name: "ada", ...body } }]);
 });
 
-test("`toggles` equals the built-in flags service except for its name", () => {
+test("`toggles` equals the built-in flags service except for its name and its guard", () => {
   const [, ...lines] = readFileSync("node/src/services/flags/index.ts", "utf8").split("\n");
   const renamed = readExample("services", "toggles.ts")
     .replace("dstack-cluster/service", "../../framework/service.ts")
     .replaceAll("toggle", "flag");
-  expect(renamed).toBe(lines.join("\n"));
+  expect(renamed).toBe(lines.join("\n").replace(", { guarded: false }", ""));
 });
