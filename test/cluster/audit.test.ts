@@ -13,6 +13,7 @@ import { parseConnectOptions } from "../../scripts/commands/connect/cli.ts";
 import { deployDevelopmentKms } from "../../scripts/contracts/kms.ts";
 import { waitForReceipt } from "../../scripts/lib/viem.ts";
 import { passingFailures, withinPlan } from "../../scripts/local/network/providers.ts";
+import { osImageHash as otherImage } from "../../scripts/local/rehearsal/kms.ts";
 import { verifyMembers } from "../../scripts/operations/connect/verified.ts";
 import { recordPlaceholderRelease } from "../../scripts/operations/deploy/rehearse.ts";
 import { withSettings } from "../../scripts/operations/release/appCompose.ts";
@@ -62,7 +63,7 @@ async function deployContract(release: string, furtherValues = {}) {
   const pccs = await startSimulator({ instances: 0, pccs: true });
   onTestFinished(pccs.stop);
   const rpc = createRpcEndpoint(anvil.url, 0, patienceMs);
-  const kms = await deployDevelopmentKms(rpc, [image.hash]);
+  const kms = await deployDevelopmentKms(rpc, [image.hash, otherImage]);
   const record = await recordPlaceholderRelease(folder, release);
   const files = ["--dir", dir, "--record", record];
   async function deploy(...args: readonly string[]): Promise<void> {
@@ -117,9 +118,9 @@ test("a cluster with every protection has one warning, about its owner", async (
   const verify = await startMembers(
     Object.fromEntries(names.map((name) => [name, [...onImage, "--device", name]])),
   );
-  const { facts }: Document = JSON.parse(expectExit(await verify("--json"), 1).stdout);
+  const { facts }: Document = JSON.parse(expectExit(await verify("--json"), 0).stdout);
   const devices = facts.members.flatMap(({ deviceId }) => ["--device", deviceId]);
-  await deploy("--no-any-device", ...devices, "--os-image", image.hash);
+  await deploy("--no-any-device", ...devices);
 
   const fetchOutput = async () => (await verify()).stdout;
   await expect.poll(fetchOutput, patience).toMatch(/^ {2}anchor +entry \d+ of the log, .* ago$/m);
@@ -192,7 +193,7 @@ test("verify and doctor report no permissions, another OS image, root scripts an
     init_script: "echo Zürich",
     pre_launch_script: "id",
   });
-  await deploy("--compose-hash", computeComposeHash(Buffer.from(file)));
+  await deploy("--compose-hash", computeComposeHash(Buffer.from(file)), "--os-image", otherImage);
   await writeFile(join(dir, "app-compose.json"), file);
   const verify = await startMembers({ node1: onImage, node2: onImage });
   const foreignRoot = `0x${"f0".repeat(20)}` as const;
@@ -207,7 +208,6 @@ test("verify and doctor report no permissions, another OS image, root scripts an
     expect.arrayContaining(
       [
         "there is no ROOT_PASSWORD, and permissions are off",
-        "the contract pins no image",
         "the image of node3 (0x",
         "differs from 1.0.0 in init_script, pre_launch_script, so",
         `no member runs 0x${ownHash}`,
@@ -244,9 +244,9 @@ test("connect --strict serves only while the cluster has no weakness, and an out
   const verify = await startMembers(
     Object.fromEntries(names.map((name) => [name, [...onImage, "--device", name]])),
   );
-  const { facts }: Document = JSON.parse(expectExit(await verify("--json"), 1).stdout);
+  const { facts }: Document = JSON.parse(expectExit(await verify("--json"), 0).stdout);
   const devices = facts.members.flatMap(({ deviceId }) => ["--device", deviceId]);
-  await deploy("--no-any-device", ...devices, "--os-image", image.hash);
+  await deploy("--no-any-device", ...devices);
   // No search for events reaches the contract's creation, and the first provider never responds.
   await rpc.call("anvil_mine", ["0x240"]);
   const providers = await Promise.all(names.map(() => startRpcProxy(rpcUrl)));

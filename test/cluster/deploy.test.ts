@@ -77,12 +77,13 @@ const runWith = (environment: Readonly<Record<string, string>>, ...args: readonl
 test("deploying a release starts three members that serve requests and pass verification", async () => {
   const decisions = [
     ...["--release", "1.0.0", "--kms", kms.address, "--any-device", "--no-gateway"],
+    ...["--os-image", kms.osImageHash],
     ...[`RPC_URLS=${anvil.url}`, `PCCS_URL=${pccs.pccs}`, "CHECKPOINT_MS=300"],
   ];
   const dryRun = await deployWithWarnings("--dry-run", ...decisions);
   expect(dryRun.code).toBe(0);
   expect(dryRun.stderr).toMatch(/^warning: this cluster cannot be backed up: /m);
-  expect(dryRun.stdout).toMatch(/1 {2}deploy the membership contract, 0x.* 7 {2}mint token 3/s);
+  expect(dryRun.stdout).toMatch(/1 {2}deploy the membership contract, 0x.* 8 {2}mint token 3/s);
   await expect(stat(deployment)).rejects.toThrow(/ENOENT/);
 
   const first = await deployWithWarnings(...decisions);

@@ -4,6 +4,7 @@ import { exitCodes, type Result } from "../../lib/command.ts";
 import { printError, printLine } from "../../lib/terminal.ts";
 import { confirm } from "../../operations/deploy/confirm.ts";
 import { withFolderLock } from "../../operations/deploy/folderLock.ts";
+import { findMissingPin } from "../../operations/deploy/missingProtections.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
 import { finishRecovery } from "../../operations/deploy/recoveryFolder.ts";
 import { rehearseTransactions } from "../../operations/deploy/rehearse.ts";
@@ -123,12 +124,10 @@ async function planAndSend(run: Run, isQuiet: boolean): Promise<Result> {
 async function planByHand(run: Run): Promise<ChainPlan> {
   const plan = await planChain(run, { name: "by-hand" });
   const isNewFile = !plan.allowed.composeHashes.includes(plan.appCompose.hash);
-  if (!plan.isDeployed || !isNewFile || run.recovery !== undefined) return plan;
-  const refusals = await checkRollingUpgrade(run.rpc, {
-    ...plan.deployment,
-    appCompose: plan.appCompose.text,
-  });
-  return { ...plan, refusals: [...plan.refusals, ...refusals] };
+  if (!isNewFile || run.recovery !== undefined) return plan;
+  const upgrade = { ...plan.deployment, appCompose: plan.appCompose.text };
+  const refusals = plan.isDeployed ? await checkRollingUpgrade(run.rpc, upgrade) : [];
+  return { ...plan, refusals: [...plan.refusals, ...findMissingPin(plan), ...refusals] };
 }
 
 async function confirmSteps({ steps, signer, price, run }: ChainPlan): Promise<boolean> {

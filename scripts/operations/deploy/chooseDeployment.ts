@@ -3,6 +3,7 @@
 import { UsageError } from "../../lib/command.ts";
 import { type ClusterValues, findValueProblems } from "../release/appCompose.ts";
 import { readFurtherServices } from "../release/furtherServices.ts";
+import { productionImages } from "../release/osImages.ts";
 import type { Address, Bytes32, Deployment, Hosting } from "./deployment.ts";
 import type { DeployOptions } from "./options.ts";
 
@@ -18,6 +19,9 @@ export type DeploymentRequest = Omit<
 };
 
 export const defaultMemberCount = 3;
+export const defaultOsImages: readonly Bytes32[] = productionImages
+  .slice(-1)
+  .map(({ hash }) => hash);
 
 /** @throws UsageError naming what is missing or not possible */
 export function chooseDeployment(
@@ -105,10 +109,14 @@ function chooseGateway(previous: Deployment | null, { gateway }: DeploymentReque
 
 function chooseOsImages(
   previous: Deployment | null,
-  { osImage, moveToOsImage, removeOsImage = [] }: DeploymentRequest,
+  options: DeploymentRequest,
 ): Pick<Deployment, "osImages" | "formerOsImages"> {
+  const { osImage, moveToOsImage, removeOsImage = [], contract, phala, vmm } = options;
   const { osImages: before = [], formerOsImages: formerBefore = [] } = previous ?? {};
-  const osImages = moveToOsImage === undefined ? union(before, osImage) : [moveToOsImage];
+  // A provider's plan pins the image that its machines offer. An existing contract's members may run any image.
+  const isNewByHand = previous === null && (contract ?? phala ?? vmm) === undefined;
+  const wanted = isNewByHand && osImage.length === 0 ? defaultOsImages : osImage;
+  const osImages = moveToOsImage === undefined ? union(before, wanted) : [moveToOsImage];
   const needed = removeOsImage.find((hash) => osImages.includes(hash));
   if (needed !== undefined) {
     throw new UsageError(

@@ -34,16 +34,22 @@ export function findMissingProtections(settings: Settings): readonly string[] {
   ];
 }
 
+/** Only a contract from an earlier release can lack a pin. */
+export function findMissingPin({
+  deployment,
+  allowed,
+}: Pick<Settings, "deployment" | "allowed">): readonly string[] {
+  if (allowed.restrictsOsImages || deployment.osImages.length > 0) return [];
+  const names = productionImages.map(({ name, hash }) => `${hash} is ${name}`).join(", ");
+  return [
+    `a host may boot any OS image that the KMS allows, even one with a root shell: add --os-image with each image that a member runs; ${names}`,
+  ];
+}
+
 function findAllowlistGaps({ deployment, allowed }: Settings): readonly string[] {
   const { osImages, devices, hosting } = deployment;
-  const names = productionImages.map(({ name, hash }) => `${hash} is ${name}`).join(", ");
-  const isPinned = allowed.restrictsOsImages || osImages.length > 0;
   return [
-    ...(isPinned
-      ? []
-      : [
-          `a host may boot any OS image that the KMS allows, even one with a root shell: add --os-image; ${names}`,
-        ]),
+    ...findMissingPin({ deployment, allowed }),
     ...osImages
       .filter((hash) => findProductionImageName(hash) === null && !allowed.osImages.includes(hash))
       .map(

@@ -223,7 +223,7 @@ function findRefusals(desired: DesiredState, chainState: ChainState): readonly s
   const { membership, osImagesRefused, runningMembers } = chainState;
   const refusedNewImages = osImagesRefused.filter((hash) => !membership.osImages.includes(hash));
   return [
-    ...refusedNewImages.map(imageRefusal),
+    ...refusedNewImages.map((hash) => `${imageRefusal(hash)}, given with --os-image`),
     ...findStaleRecords(desired, membership),
     ...findHolderDoubt(desired.deployment, membership),
     ...findMembersAtRisk(

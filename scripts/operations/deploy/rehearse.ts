@@ -28,7 +28,7 @@ import {
   toPlaceholderImage,
   writeReleases,
 } from "../release/records.ts";
-import { defaultMemberCount } from "./chooseDeployment.ts";
+import { defaultMemberCount, defaultOsImages, union } from "./chooseDeployment.ts";
 import type { Address } from "./deployment.ts";
 import type { DeployOptions } from "./options.ts";
 
@@ -50,7 +50,11 @@ export function rehearseTransactions(options: DeployOptions, deploy: Deploy): Pr
     ...options.member,
   };
   const values = { ...placeholderValues, ...options.values };
-  return onRehearsalChain({ ...options, member, values }, deploy, options.osImage);
+  return onRehearsalChain(
+    { ...options, member, values },
+    deploy,
+    union(options.osImage, defaultOsImages),
+  );
 }
 
 /**

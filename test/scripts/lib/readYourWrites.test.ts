@@ -34,6 +34,7 @@ test("deploy sends all its transactions, although each depends on the previous o
     ...["--rpc", proxy.url, "--unlocked", developmentAccount, "--yes"],
     ...["--dir", join(dir, "deployment"), "--record", join(dir, "releases.json")],
     ...["--release", "1.0.0", "--kms", kms.address, "--any-device", "--no-gateway"],
+    ...["--os-image", kms.osImageHash],
     `RPC_URLS=${anvil.url}`,
   ]);
   expect(result).toMatchObject({ exitCode: 0, document: { left: [] } });

@@ -13,6 +13,7 @@ import {
   developmentRootKey,
 } from "../../../../scripts/contracts/kms.ts";
 import { createRetryingEndpoint } from "../../../../scripts/lib/patientEndpoint.ts";
+import { defaultOsImages } from "../../../../scripts/operations/deploy/chooseDeployment.ts";
 import {
   type Address,
   type Deployment,
@@ -39,7 +40,7 @@ let record: string;
 
 beforeAll(async () => {
   anvil = await startAnvil();
-  kms = await deployDevelopmentKms(createRetryingEndpoint(anvil.url, patienceMs), []);
+  kms = await deployDevelopmentKms(createRetryingEndpoint(anvil.url, patienceMs), defaultOsImages);
   [owner = ""] = await anvil.rpc<readonly string[]>("eth_accounts");
   record = await recordPlaceholderRelease(releases, "1.0.0");
 });

@@ -132,7 +132,7 @@ test.for([
     const record = await recordPlaceholderRelease(dir, "1.0.0");
     const { document } = await main([
       ...["--rpc", anvil.url, "--dir", dir, "--record", record, ...first(), ...values],
-      ...["--any-device", "--unlocked", developmentAccount, "--yes"],
+      ...["--os-image", kms.osImageHash, "--any-device", "--unlocked", developmentAccount, "--yes"],
     ]);
     const { contract } = document as { readonly contract: string };
     const found = await resolveDeployment(

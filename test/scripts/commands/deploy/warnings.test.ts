@@ -5,12 +5,14 @@ import * as Value from "ox/Value";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { deployDevelopmentKms } from "../../../../scripts/contracts/kms.ts";
 import { createRetryingEndpoint } from "../../../../scripts/lib/patientEndpoint.ts";
+import { writeDeployment } from "../../../../scripts/operations/deploy/deployment.ts";
 import { recordPlaceholderRelease } from "../../../../scripts/operations/deploy/rehearse.ts";
 import { productionImages } from "../../../../scripts/operations/release/osImages.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { sharedFolder, temporaryFolder } from "../../../support/folders.ts";
 import { patienceMs } from "../../../support/patience.ts";
 import { runCommand } from "../../run.ts";
+import { blankDeployment } from "./samples.ts";
 
 const [image, otherImage] = [productionImages[0].hash, `0x${"0e".repeat(32)}`] as const;
 const recipient = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p";
@@ -34,7 +36,6 @@ const deploy = (...args: readonly string[]) =>
   runCommand(["deploy", "--dir", temporaryFolder(), ...common, ...args]);
 
 const safe = {
-  image: ["--os-image", image],
   device: ["--device", "d1".repeat(32)],
   anchors: ["ANCHOR_EVERY_MS=3600000"],
   backups: [`BACKUP_RECIPIENTS=${recipient}`],
@@ -50,7 +51,6 @@ test("funds with which no node can register are refused", async () => {
 
 test.each<readonly [change: object, warning: string | null]>([
   [{}, null],
-  [{ image: [] }, "a host may boot any OS image"],
   [{ image: ["--os-image", otherImage] }, "is not a known production image"],
   [{ device: ["--any-device"] }, "any machine may run a member"],
   [{ anchors: [] }, "without anchors"],
@@ -101,4 +101,26 @@ test("a deployment by hand writes the database's password into each member's fil
   const read = (name: string) => readFileSync(join(dir, name), "utf8");
   expect(read("node3.env")).toContain("\nDATABASE_PASSWORD=sesame\n");
   expect(read("deployment.json") + read("app-compose.json")).not.toContain("sesame");
+});
+
+test("a new deployment by hand pins the production image", async () => {
+  const { output } = await deploy("--dry-run", ...toArgs({}));
+  expect(output).toContain(`allow the OS image ${image}`);
+});
+
+test("a folder without a pinned image gets no new file until --os-image names one", async () => {
+  const dir = temporaryFolder();
+  const run = (...args: readonly string[]) =>
+    runCommand(["deploy", "--dir", dir, ...common, ...args]);
+  await writeDeployment(dir, {
+    ...blankDeployment,
+    chainId: Number(await anvil.rpc("eth_chainId")),
+    kms: `0x${"0f".repeat(20)}`,
+    contract: null,
+  });
+  expect(await run("--yes", ...toArgs({}))).toMatchObject({
+    code: 1,
+    complaint: expect.stringMatching(/^error: a host may boot any OS image/),
+  });
+  expect(await run("--dry-run", ...toArgs({}), "--os-image", image)).toMatchObject({ code: 0 });
 });

@@ -17,6 +17,7 @@ import {
   withinPlan,
 } from "../../../../scripts/local/network/providers.ts";
 import type { Gate } from "../../../../scripts/local/network/rpcProxy.ts";
+import { defaultOsImages } from "../../../../scripts/operations/deploy/chooseDeployment.ts";
 import { readDeployment } from "../../../../scripts/operations/deploy/deployment.ts";
 import { recordPlaceholderRelease } from "../../../../scripts/operations/deploy/rehearse.ts";
 import type { Diagnosis } from "../../../../scripts/operations/doctor/diagnosis.ts";
@@ -57,7 +58,10 @@ async function deployBehindProvider() {
   const folder = temporaryFolder();
   const dir = join(folder, "deployment");
   const files = ["--dir", dir, "--record", await recordPlaceholderRelease(folder, "1.0.0")];
-  const kms = await deployDevelopmentKms(createRpcEndpoint(anvil.url, 0, patienceMs), []);
+  const kms = await deployDevelopmentKms(
+    createRpcEndpoint(anvil.url, 0, patienceMs),
+    defaultOsImages,
+  );
   const signer = ["--rpc", anvil.url, "--unlocked", owner, "--yes"];
   await runInProcess([
     ...["deploy", ...files, ...signer, "--release", "1.0.0", "--kms", kms],
