@@ -33,6 +33,7 @@ import type { Budget } from "./declarations.ts";
 import { createDraft, listFinalWrites } from "./draft.ts";
 import { executeCommand } from "./executeCommand.ts";
 import { requireReadable } from "./formatCheck.ts";
+import { moveRows } from "./moveRows.ts";
 import { createOverdraft } from "./overdraft.ts";
 import { concealError, hasPrivateFields } from "./privateTables.ts";
 import { formatProblem, isRefusal, isTemporaryRefusal, type Refusal } from "./refusal.ts";
@@ -124,6 +125,10 @@ function createHandler(service: AnyService, host: Host, findCommand: FindCommand
         findCallOrPlaceholder(findCommand, route, body),
       );
       return { kind: "applied", result: "" };
+    }
+    if (command[0] === "move") {
+      moveRows(service, transaction, host.listOtherMembers?.() ?? []);
+      return { kind: "applied", result: "204" };
     }
     const [kind] = command;
     const description = kind === "call" ? command[1] : `a ${kind}`;

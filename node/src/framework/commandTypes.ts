@@ -5,6 +5,7 @@
  * name, input]` from the member that the request names, or `["sent", id, nth, signed, chain, generation, minedCount]` for a
  * transaction that an effect is about to send. At the end of a restore, the leader itself runs `["restored", input]`.
  * Members send `["reclaim", round]` to free space, and `["give-up", id]` or `["release", id]` at root's request.
+ * The leader sends `["move"]` for each round of moving rows that have become private.
  *
  * The result is the response: three digits of HTTP status, then the body. A refusal is also a result. Like any result,
  * it is returned only once the state that it was based on is committed, and it is stored under the idempotency key.
@@ -30,6 +31,7 @@ export type Command =
   | readonly ["timer", id: string]
   | readonly ["restored", input: AdaptInput]
   | readonly ["reclaim", round: ReclaimRound]
+  | readonly ["move"]
   | readonly ["give-up", id: string]
   | readonly ["release", id: string | null]
   | readonly ["report", name: string, input: unknown]

@@ -7,6 +7,7 @@ import { readSequence, type Transaction } from "../stateMachine/transaction.ts";
 import { type Bytes, singleKey, toBytes } from "../store/bytes.ts";
 import type { AnyService } from "./anyService.ts";
 import type { Budget, Cluster } from "./declarations.ts";
+import { protectForeignFields } from "./declaredFields.ts";
 import type { Draft } from "./draft.ts";
 import { createDuty, type Duty, findDraftDuty } from "./duties.ts";
 import { giveUpAsService } from "./giveUp.ts";
@@ -20,6 +21,7 @@ import {
   fieldKey,
   type WritableCells,
 } from "./tables.ts";
+import { compareWithLayout } from "./versions.ts";
 
 type Host = {
   readonly leader: () => string | null;
@@ -110,7 +112,9 @@ export function createCommandContext(
       return true;
     },
   };
-  return Object.assign(context, bindFields(service, createDraftCells(draft)));
+  const { foreign } = compareWithLayout(service, lookup);
+  const cells = protectForeignFields(createDraftCells(draft), service, foreign);
+  return Object.assign(context, bindFields(service, cells));
 }
 
 /** Pads a number with zeros to a fixed length, so that string order matches numeric order. */

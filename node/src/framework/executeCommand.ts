@@ -69,6 +69,7 @@ export function executeCommand(
     release(draft, service.name, command[1]);
     return encodeResult(null, service.name);
   }
+  if (command[0] === "move") throw new Error("a move runs none of the service's code");
   const [kind, id] = command;
   const duty = findDraftDuty(draft, kind === "sent" ? "effect" : kind, id);
   if (kind === "sent") {

@@ -5,6 +5,7 @@
  */
 import { z } from "zod";
 import type { AnyService } from "./anyService.ts";
+import { listPaths } from "./declaredFields.ts";
 import { fieldKey } from "./tables.ts";
 import type { JsonSchema } from "./validation.ts";
 
@@ -17,6 +18,8 @@ export type Format = {
   readonly schema: JsonSchema;
   /** Set if the member also reads rows that do not match the schema. */
   readonly hasUpgrade?: true;
+  /** The paths of the schema's fields. Releases before 0.8.0 do not send them. */
+  readonly paths?: readonly string[];
 };
 
 type Declarations = Pick<AnyService, "name" | "fields" | "timers" | "effects" | "calls">;
@@ -27,6 +30,7 @@ export function describeFormats(services: readonly Declarations[]): readonly For
       service: service.name,
       ...format,
       schema: toFormatSchema(schema),
+      paths: listPaths(schema),
     })),
   );
 }

@@ -1,9 +1,10 @@
 /** What the loaded services add to the record of protection (stateMachine/owners/protection.ts). */
-import type { DeclaredProtection } from "../stateMachine/owners/protection.ts";
+import type { DeclaredProtection, DeclaredService } from "../stateMachine/owners/protection.ts";
 import { type Interval, prefixInterval, singleKey } from "../store/bytes.ts";
 import type { AnyService } from "./anyService.ts";
 import { hasPrivateFields } from "./privateTables.ts";
 import { fieldKey } from "./tables.ts";
+import { declareLayout } from "./versions.ts";
 
 /** The state machine's options that protect these services' keys. */
 export function protectServices(services: readonly AnyService[]) {
@@ -19,11 +20,18 @@ export function declareProtection(services: readonly AnyService[]): DeclaredProt
   // A stand-in guards more keys than the services would, so its guards must not outlast it.
   const absent = services.flatMap(({ options }) => options.standsInFor ?? []);
   const loaded = services.filter(({ options }) => options.standsInFor === undefined);
-  return new Map([
+  return new Map<string, DeclaredService>([
     ...absent.map((name) => [name, unprotected] as const),
     ...loaded.map(
       (service) =>
-        [service.name, { isPrivate: hasPrivateFields(service), ...splitKeys(service) }] as const,
+        [
+          service.name,
+          {
+            isPrivate: hasPrivateFields(service),
+            ...splitKeys(service),
+            layout: declareLayout(service),
+          },
+        ] as const,
     ),
   ]);
 }

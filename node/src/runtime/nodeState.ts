@@ -150,9 +150,8 @@ export function canReadChain({ member, parts }: NodeState): boolean {
 /** Only the leader lists more than exceptions. */
 export function listServiceFailures({ member, exceptions }: NodeState): readonly ServiceFailure[] {
   const timers = member?.duties.listFailing("timer") ?? [];
-  const refusal = { what: "all commands", reason: "not-private", count: 1, ageMs: 0 } as const;
   return [
-    ...(member?.duties.listNotPrivate() ?? []).map((service) => ({ service, ...refusal })),
+    ...(member?.duties.listMismatches() ?? []),
     ...timers.map(({ effect, ...group }) => ({ ...group, what: `the timer ${effect}` })),
     ...exceptions.list(),
   ];

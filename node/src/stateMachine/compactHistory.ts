@@ -11,9 +11,11 @@ const passingKey = toBytes("dstack-cluster/.compaction");
 
 /** Every entry carries the compaction that is due, so this only has to add a revision where one is needed. */
 export function compactHistory(transaction: Transaction): Outcome {
-  if (needsNextRevision(transaction.store, transaction.quota)) {
-    transaction.putBeyondQuota("data", passingKey, noBytes);
-    transaction.delete("data", singleKey(passingKey));
-  }
+  if (needsNextRevision(transaction.store, transaction.quota)) addRevision(transaction);
   return { kind: "applied", result: "" };
+}
+
+export function addRevision(transaction: Transaction): void {
+  transaction.putBeyondQuota("data", passingKey, noBytes);
+  transaction.delete("data", singleKey(passingKey));
 }

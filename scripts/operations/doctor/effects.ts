@@ -35,6 +35,42 @@ const reasons: Readonly<Record<string, string>> = {
   unloaded: "the leader does not run the service",
 };
 
+/** The ways in which the leader's version of a service may not fit the stored data. */
+const mismatches: Readonly<
+  Record<string, { diagnose: typeof failure; found: string; remedy: string }>
+> = {
+  "not-private": {
+    diagnose: failure,
+    found:
+      "they are refused, because the service has private state, and this version has no private table",
+    remedy: "ship a version that declares one of its private tables",
+  },
+  due: {
+    diagnose: failure,
+    found:
+      "it has become private, and the service's commands are refused until its rows can be moved",
+    remedy:
+      "upgrade the remaining members, or go back; the leader's log says what the move waits for",
+  },
+  moving: {
+    diagnose: doubtful,
+    found:
+      "its rows are being moved into private state, and the service's calls are refused meanwhile",
+    remedy: "run `doctor` again in a minute",
+  },
+  stranded: {
+    diagnose: failure,
+    found:
+      "the service's calls are refused, because this version looks for the rows under another key",
+    remedy: "ship a version that declares `key` and `private` as before",
+  },
+  "left-behind": {
+    diagnose: doubtful,
+    found: "it is private, but an earlier release has left its old rows where root can read them",
+    remedy: "replace the secrets in them, and delete the rows as docs/upgrade.md describes",
+  },
+};
+
 export async function checkEffects(
   members: readonly { readonly name: string; readonly member: { readonly endpoint: string } }[],
   timeoutMs: number,
@@ -80,15 +116,9 @@ function diagnoseGroup(group: Group, lastError: string | null | undefined): Diag
 function diagnoseFailure(memberName: string, found: ServiceFailure): Diagnosis {
   const { service, what, reason, count, ageMs } = found;
   const remedy = `\`dstack-cluster logs ${memberName}\` shows where it was thrown`;
-  if (reason === "not-private") {
-    const cause =
-      "they are refused, because the service has private state, and this version has no private table";
-    return failure(
-      `${service}: ${what}`,
-      cause,
-      "ship a version that declares one of its private tables",
-    );
-  }
+  const mismatch = mismatches[reason];
+  if (mismatch !== undefined)
+    return mismatch.diagnose(`${service}: ${what}`, mismatch.found, mismatch.remedy);
   if (reason !== "exception") return diagnosePending("timers", found, remedy);
   // Never a failure, because anyone may be able to make an open route throw.
   const summary = `${count} failed at ${memberName}, the last ${Math.round(ageMs / 1_000)} s ago`;

@@ -11,9 +11,10 @@ import type { AnyService } from "../../framework/anyService.ts";
 import { toRequest } from "../../framework/command.ts";
 import type { Host } from "../../framework/commandTypes.ts";
 import { type Duty, findStoredDuty } from "../../framework/duties.ts";
-import { lacksPrivateCode, requirePrivateCode } from "../../framework/privateTables.ts";
+import { requirePrivateCode } from "../../framework/privateTables.ts";
 import { readRecovery } from "../../framework/recovery.ts";
 import type { EffectContext, Mined } from "../../framework/service.ts";
+import { requireDutyFits } from "../../framework/versions.ts";
 import { isRestoring, readIndexOffset } from "../../stateMachine/backup/progress.ts";
 import { createProtectionReader } from "../../stateMachine/owners/protection.ts";
 import { encodeRequest } from "../../stateMachine/request.ts";
@@ -29,6 +30,8 @@ import {
   type FailingEffects,
   findWalletError,
   groupFailures,
+  listMismatches,
+  type ServiceFailure,
 } from "./failures.ts";
 import { bindSecrets, secretPath } from "./serviceSecrets.ts";
 import { type OpenSharedWallet, type ServiceWallets, UnconfirmedError } from "./sharedWallet.ts";
@@ -62,8 +65,8 @@ export type Duties = {
   report(): Promise<EffectsReport>;
   /** null unless this member leads. */
   listFailing(kind?: Duty["kind"]): readonly FailingEffects[] | null;
-  /** The private services that this member, as the leader, cannot run, because its version of them has no private table. */
-  listNotPrivate(): readonly string[];
+  /** Where the leader's versions of the services do not fit the stored data. Empty unless this member leads. */
+  listMismatches(): readonly ServiceFailure[];
   /** Resolves once nothing is in progress. */
   settled(): Promise<void>;
 };
@@ -175,11 +178,12 @@ export function createDuties(options: DutiesOptions): Duties {
       }
     },
     listFailing: (kind) => (leaderTerm === null ? null : listFailing(kind)),
-    listNotPrivate() {
-      if (leaderTerm === null) return [];
-      const protection = replicated().read(readProtection);
-      return services.filter((each) => lacksPrivateCode(each, protection)).map(({ name }) => name);
-    },
+    listMismatches: () =>
+      replicated().read((store, at, lookup) =>
+        leaderTerm === null
+          ? []
+          : listMismatches(services, readProtection(store), { store, at, lookup }),
+      ),
     report: createEffectsReporter({
       ...options,
       listQueued: () => dutyQueue.list(),
@@ -226,9 +230,13 @@ async function openServiceWallets(
 async function runDuty(
   options: DutiesOptions & { readonly transact: Transact },
   service: AnyService,
-  { kind, id, name, input }: Duty,
+  duty: Duty,
   { attempt, signal }: { readonly attempt: number; readonly signal: AbortSignal },
 ): Promise<void> {
+  const { kind, id, name, input } = duty;
+  options
+    .replicated()
+    .read((store, at, lookup) => requireDutyFits(service, duty, { store, at, lookup }));
   const { outside: runOutsideService } = options;
   const origin = { caller: null, idempotencyKey: null };
   if (kind === "timer") {

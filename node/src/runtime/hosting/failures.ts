@@ -4,7 +4,14 @@
  */
 import { ClusterError, getErrorMessage } from "../../errors.ts";
 import type { AnyService } from "../../framework/anyService.ts";
-import { withheldMessage, withholdsErrors } from "../../framework/privateTables.ts";
+import {
+  lacksPrivateCode,
+  withheldMessage,
+  withholdsErrors,
+} from "../../framework/privateTables.ts";
+import { listLeftBehind, listMisplaced, type StateView } from "../../framework/versions.ts";
+import type { Relocation } from "../../stateMachine/owners/layout.ts";
+import type { Protection } from "../../stateMachine/owners/protection.ts";
 import type { Count } from "../ports.ts";
 import { WalletError } from "./sharedWallet.ts";
 
@@ -33,7 +40,12 @@ export type ServiceFailure = {
   readonly service: string;
   /** A route as it is declared, or a phrase such as "the timer close". */
   readonly what: string;
-  readonly reason: "exception" | "not-private" | Failure["reason"];
+  readonly reason:
+    | "exception"
+    | "not-private"
+    | "left-behind"
+    | Relocation["state"]
+    | Failure["reason"];
   readonly count: number;
   /** The age of the last exception, or of the oldest timer. */
   readonly ageMs: number;
@@ -65,6 +77,28 @@ export function trackExceptions(nowMs: () => number): RecentExceptions {
         ageMs: Math.round(nowMs() - atMs),
       })),
   };
+}
+
+/** Where the loaded versions of the services do not fit the stored data. */
+export function listMismatches(
+  services: readonly AnyService[],
+  protection: Protection,
+  view: StateView,
+): readonly ServiceFailure[] {
+  return services.flatMap((service) => {
+    const describe = (what: string, reason: ServiceFailure["reason"]) => ({
+      service: service.name,
+      what,
+      reason,
+      count: 1,
+      ageMs: 0,
+    });
+    if (lacksPrivateCode(service, protection)) return [describe("all commands", "not-private")];
+    return [
+      ...listMisplaced(service, view).map(({ name, state }) => describe(name, state)),
+      ...listLeftBehind(service, view).map((name) => describe(name, "left-behind")),
+    ];
+  });
 }
 
 export function describeFailure(

@@ -7,6 +7,7 @@ import { noBytes, prefixInterval, toBytes } from "../../store/bytes.ts";
 import type { Steps } from "../../store/steps.ts";
 import { fromUtf8, toUtf8 } from "../../store/utf8.ts";
 import type { Handlers } from "../handlerTypes.ts";
+import { decodeProtection, encodeProtection, protectionKey } from "../owners/protectionRecord.ts";
 import { importedKey, importsPrivateState } from "../private/grants.ts";
 import type { Transaction } from "../transaction.ts";
 import {
@@ -33,6 +34,7 @@ export function* finishRestore(
   if (adaptedServices === null) {
     raiseRevision(transaction, progress);
     if (importsPrivateState(progress)) transaction.put("system", importedKey, toBytes("1"));
+    if (progress.hasPrivateState !== true) markUnsigned(transaction);
     const allNotes = listGeneralNotes(transaction, progress, services);
     return { progress: { ...progress, adaptedServices: [], notes: allNotes }, isFinished: false };
   }
@@ -53,6 +55,17 @@ export function* finishRestore(
     notes: [...notes, ...round.notes],
   };
   return { progress: { ...progress, ...next }, isFinished: false };
+}
+
+/** Root can forge a backup without private state, so its layouts must not get rows moved into a private table. */
+function markUnsigned({ lookup, put }: Transaction): void {
+  const services = decodeProtection(lookup(protectionKey));
+  for (const [name, each] of services)
+    services.set(name, {
+      ...each,
+      layout: each.layout && { ...each.layout, moving: [], isUnsigned: true },
+    });
+  if (services.size > 0) put("system", protectionKey, encodeProtection(services));
 }
 
 function raiseRevision(

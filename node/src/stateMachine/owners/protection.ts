@@ -3,13 +3,15 @@
  * it holds at a member that runs other services, or other versions of them.
  *
  * Loaded code adds to the record. It removes a guard only by declaring a field with `guarded: false`, and a private service
- * stays private until its data are dropped.
+ * stays private until its data are dropped. A version that does not find its rows (layout.ts) adds nothing, so the version
+ * before it can still run.
  */
 
 import type { Bytes, Interval } from "../../store/bytes.ts";
 import { privateStateKey } from "../../store/privateKeys.ts";
 import type { Store } from "../../store/store.ts";
 import { createLookup } from "../etcd/rights.ts";
+import { isBlocking, listRelocations, mergeLayout, type Relocation } from "./layout.ts";
 import { listServicesWithPrivateKeys } from "./ledger.ts";
 import {
   decodeProtection,
@@ -20,11 +22,9 @@ import {
 } from "./protectionRecord.ts";
 import { toServiceKeys } from "./rowKinds.ts";
 
+export type DeclaredService = ServiceProtection & { readonly unguarded: readonly Interval[] };
 /** What the loaded services declare, by their names. */
-export type DeclaredProtection = ReadonlyMap<
-  string,
-  ServiceProtection & { readonly unguarded: readonly Interval[] }
->;
+export type DeclaredProtection = ReadonlyMap<string, DeclaredService>;
 
 export type Protection = {
   /** By name. A service is missing if no member of this release has ever run it, and it has no private keys. */
@@ -48,14 +48,21 @@ export function createProtectionReader({
   guarded = [],
 }: ProtectionOptions): (store: Store) => Protection {
   let last: { stored: Bytes | null; names: readonly string[]; protection: Protection } | undefined;
+  /** The last result also depends on these, which can change without the record. */
+  let verdicts = new Map<Relocation, boolean>();
   const noNames: readonly string[] = [];
   return (store) => {
     const lookup = createLookup(store, Number.POSITIVE_INFINITY);
     const stored = lookup(protectionKey);
     const found = listServicesWithPrivateKeys(store);
     const names = found.length > 0 && lookup(privateStateKey) !== null ? found : noNames;
-    if (last?.stored === stored && last.names === names) return last.protection;
-    const services = mergeProtection(stored, declared, names);
+    const isOutdated =
+      verdicts.size > 0 && [...verdicts].some(([each, was]) => isBlocking(each, store) !== was);
+    if (last?.stored === stored && last.names === names && !isOutdated) return last.protection;
+    verdicts = new Map();
+    const services = mergeProtection(stored, declared, names, (relocation) =>
+      verdicts.getOrInsert(relocation, isBlocking(relocation, store)),
+    );
     const value = encodeProtection(services);
     const protection = {
       services,
@@ -74,19 +81,27 @@ export function mergeProtection(
   stored: Bytes | null,
   declared: DeclaredProtection,
   namesWithPrivateKeys: Iterable<string>,
+  blocks: (relocation: Relocation) => boolean = () => false,
 ): Map<string, ServiceProtection> {
   const services = decodeProtection(stored);
 
   function add(name: string, added: ServiceProtection, unguarded: readonly Interval[]): void {
-    const { isPrivate: wasPrivate = false, guarded = [] } = services.get(name) ?? {};
+    const { isPrivate: wasPrivate = false, guarded = [], layout } = services.get(name) ?? {};
     const isPrivate = wasPrivate || added.isPrivate;
     const kept = isPrivate
       ? [...guarded, toServiceKeys(name)]
       : guarded.filter(({ from }) => !unguarded.some((keys) => keys.from === from));
-    services.set(name, { isPrivate, guarded: withoutRepeats([...kept, ...added.guarded]) });
+    services.set(name, {
+      isPrivate,
+      guarded: withoutRepeats([...kept, ...added.guarded]),
+      layout: added.layout === undefined ? layout : mergeLayout(layout, added.layout),
+    });
   }
 
   for (const name of namesWithPrivateKeys) add(name, { isPrivate: true, guarded: [] }, []);
-  for (const [name, added] of declared) add(name, added, added.unguarded);
+  for (const [name, added] of declared) {
+    const relocations = added.layout ? listRelocations(services.get(name), added.layout) : [];
+    if (!relocations.some(blocks)) add(name, added, added.unguarded);
+  }
   return services;
 }

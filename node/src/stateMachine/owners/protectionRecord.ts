@@ -1,6 +1,7 @@
 /** The stored form of the record of protection (protection.ts). */
 import { type Bytes, type Interval, intersect, toBytes } from "../../store/bytes.ts";
 import { privateKeys } from "../../store/privateKeys.ts";
+import { decodeLayout, type Layout } from "./layout.ts";
 import { findOwner, isTenant, type Tenant } from "./rowKinds.ts";
 
 /** Its value is a JSON list of pairs: a service's name, and its `ServiceProtection`. */
@@ -9,6 +10,8 @@ export const protectionKey = toBytes("protection");
 export type ServiceProtection = {
   readonly isPrivate: boolean;
   readonly guarded: readonly Interval[];
+  /** Absent until a version of the service has led under 0.8.0 or later. */
+  readonly layout?: Layout | undefined;
 };
 
 /** A guarded table with a `key` among the ordinary keys. Root cannot delete its rows, so they belong to its service. */
@@ -35,11 +38,12 @@ export function decodeProtection(stored: Bytes | null): Map<string, ServiceProte
   try {
     const pairs = JSON.parse(stored ?? "[]") as [string, ServiceProtection][];
     return new Map(
-      pairs.map(([name, { isPrivate, guarded }]) => [
+      pairs.map(([name, { isPrivate, guarded, layout }]) => [
         name,
         {
           isPrivate,
           guarded: withoutRepeats(guarded.filter(({ from }) => typeof from === "string")),
+          layout: layout && decodeLayout(layout),
         },
       ]),
     );

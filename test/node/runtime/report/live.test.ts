@@ -1,6 +1,9 @@
 import { expect, test } from "vitest";
 import type { Replica } from "../../../../node/src/consensus/state/replica.ts";
-import type { FailingEffects } from "../../../../node/src/runtime/hosting/failures.ts";
+import type {
+  FailingEffects,
+  ServiceFailure,
+} from "../../../../node/src/runtime/hosting/failures.ts";
 import type { Member } from "../../../../node/src/runtime/memberTypes.ts";
 import { newNodeState } from "../../../../node/src/runtime/nodeState.ts";
 import type { ChainView } from "../../../../node/src/runtime/ports.ts";
@@ -42,7 +45,7 @@ function createReporter(anchorIndex: number | null) {
     chainView: () => ({ view: makeChainView(replica, anchor), readAtMs: 0 }),
     duties: {
       listFailing: () => failingEffects,
-      listNotPrivate: () => [] as readonly string[],
+      listMismatches: () => [] as readonly ServiceFailure[],
     } as Member["duties"],
     files: { integrity: () => ({ missingValues: 0 }) } as Member["files"],
     removal: () => null,

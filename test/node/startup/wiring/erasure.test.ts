@@ -80,3 +80,34 @@ test("an idle node whose segments are all purged still proves its keys, and rest
     "kvs",
   );
 });
+
+test("a table that becomes private keeps its rows, and their public copies leave the history and the disk", async () => {
+  const { serve, setClockSpeed } = createTestBed(simulator);
+  const inFolder = (file: string) => ({ SERVICES: join(SERVICES, "..", file) });
+  const publicKey = `dstack-cluster/lots/lots/${mark}`;
+  const before = await serve(inFolder("lots.ts"));
+  await until(async () => expect((await before.request(`PUT /lots/${mark}`)).status).toBe(204));
+  const range = { key: btoa(publicKey) };
+  const { revision } = Object((await before.request("POST /v3/kv/range", range)).body).header;
+  await before.stop();
+  const { dataDir } = before.config;
+  expect(listFilesWith(dataDir, publicKey)).not.toEqual([]);
+
+  const node = await serve(inFolder("lotsHidden.ts"));
+  await until(async () => expect((await node.request("PUT /lots/new")).status).toBe(204));
+  expect((await node.request("GET /lots")).body).toEqual({
+    [mark]: { price: 1 },
+    new: { price: 1 },
+  });
+  expect((await node.request("POST /v3/kv/range", range)).body).not.toHaveProperty("kvs");
+  expect((await node.request("POST /v3/kv/range", { ...range, revision })).text).toContain(
+    "compacted",
+  );
+  setClockSpeed(20);
+  await until(() => expect(listFilesWith(dataDir, publicKey)).toEqual([]), 500);
+  setClockSpeed(1);
+  await node.stop();
+
+  const earlier = await serve(inFolder("lots.ts"));
+  expect((await earlier.request("GET /lots")).body).toMatchObject({ code: "rows.stranded" });
+});

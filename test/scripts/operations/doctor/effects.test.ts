@@ -16,6 +16,9 @@ test.each([
   ["undeclared", 300_001, "ill"],
   ["unloaded", 300_001, "doubtful"],
   ["exception", 300_001, "doubtful"],
+  ["due", 0, "ill"],
+  ["stranded", 0, "ill"],
+  ["left-behind", 0, "doubtful"],
 ])(
   "a service's failure with the reason %s and the age %i ms is %s",
   async (reason, ageMs, result) => {
