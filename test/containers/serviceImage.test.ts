@@ -156,6 +156,20 @@ describe.skipIf(!hasPrograms)("a service's image", { timeout: buildMs }, () => {
     expect(JSON.parse(await run(`${command} --full`))).toMatchObject({ version: "0.2.0" });
   });
 
+  test("is not made if its declarations would make members disagree", async () => {
+    const field = "stamp: table(z.number().default(() => Math.random()))";
+    appendFileSync(
+      join(project, "service.ts"),
+      `export const dice = service("dice", { ${field} });\n`,
+    );
+    commitAll(project);
+    await run("npm version patch");
+    await expect(run(`npx dstack-cluster release --build ${name}`)).rejects.toThrow(
+      "members would disagree",
+    );
+    await run("git reset --hard HEAD~2");
+  });
+
   test("is not made if a dependency needs its install script", async () => {
     await addPackage("native", 'require("./built");');
     commitAll(project);

@@ -3,7 +3,8 @@
  * name this program by its path in the package, so it cannot move.
  *
  * `core` keeps only the node without the optional services. Packages stay only if that node or the service depends on
- * them. At the end the service is loaded, so an image in which it could not start is not made.
+ * them. At the end the service is loaded, so an image in which it could not start is not made. Neither is one with
+ * declarations that make members disagree, of which a deployed member only warns.
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import {
@@ -61,7 +62,7 @@ function removeUnusedPackages(isCore: boolean): void {
 function canLoadService(): boolean {
   const program = `
     const { loadServices } = await import("${own}/dist/node/src/startup/services.js");
-    await loadServices(["service.ts"], undefined, undefined, console.warn).catch(({ message }) => process.exit(console.error(message) ?? 1));
+    await loadServices(["service.ts"]).catch(({ message }) => process.exit(console.error(message) ?? 1));
     process.exit(0);`;
   const options = {
     ...nodeUser,
@@ -85,7 +86,7 @@ execFileSync("find", [".", "-name", ".npmrc", "-delete"]);
 execFileSync("chmod", ["-R", "u=rwX,go=rX", "."]);
 if (!canLoadService()) {
   process.stderr.write(
-    "error: the service does not load in its image, which has only committed files and the packages in `dependencies`. " +
+    "error: the service does not load in its image, for the reason above. The image has only committed files and the packages in `dependencies`. " +
       "No install script has run, and events of contracts need `release --full`.\n",
   );
   process.exitCode = 1;
