@@ -3,15 +3,20 @@ import { join } from "node:path";
 import { readTextIfExists } from "../../../node/src/lib/textFile.ts";
 import { membershipReader } from "../../contracts/membership.ts";
 import { checkPublicRoutes } from "../../operations/deploy/checkPublicRoutes.ts";
+import {
+  checkServiceChange,
+  type ServiceChange,
+} from "../../operations/deploy/checkServiceChange.ts";
 import { fileNames } from "../../operations/deploy/deployment.ts";
 import { readEnvironment } from "../../operations/deploy/files.ts";
 import { smallestNodeBytes } from "../../operations/deploy/machineSize.ts";
 import { findEndpointProblems, warnOfOwnEndpoint } from "../../operations/deploy/nodeEndpoints.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
 import { type Findings, findOverriddenValues } from "../../operations/deploy/overriddenValues.ts";
+import { readSharedRecord } from "../../operations/provision/bootRecords.ts";
 import { readSecret, toRecipients } from "../../operations/provision/defaults.ts";
 import type { ClusterValues } from "../../operations/release/appCompose.ts";
-import { readReleases, requireRelease } from "../../operations/release/records.ts";
+import { type Release, readReleases, requireRelease } from "../../operations/release/records.ts";
 import {
   findHostProblems,
   findStartProblems,
@@ -28,7 +33,8 @@ export async function checkSettings(
   resolved: ResolvedOptions,
 ): Promise<Findings> {
   const { deployment, appCompose, isDeployed } = resolved;
-  const release = requireRelease(await readReleases(options.record), deployment.release);
+  const releases = await readReleases(options.record);
+  const release = requireRelease(releases, deployment.release);
   const [before, after] = [
     readFormerVariables(options.dir),
     readMeasuredNode(appCompose.text).variables,
@@ -40,8 +46,11 @@ export async function checkSettings(
     const { members } = await membershipReader(rpc, deployment.contract).membership();
     return members.map(({ endpoint }) => endpoint);
   });
-  const config = isNew && problems.length === 0 ? readMeasuredConfig(appCompose.text) : null;
-  const routes = config && (await checkPublicRoutes(config, release, options));
+  const change = findServiceChange(options.dir, resolved, releases, isNew);
+  const config =
+    (isNew || change) && problems.length === 0 ? readMeasuredConfig(appCompose.text) : null;
+  const routes = config && isNew ? await checkPublicRoutes(config, release, options) : null;
+  const tables = config && change && (await checkServiceChange(config, change, options.record));
   // A file that is deployed already must not keep the operator from replacing a member.
   return {
     refusals: [
@@ -50,14 +59,39 @@ export async function checkSettings(
       ...(phase.name === "by-hand" ? await checkMemberFiles(options, resolved, isNew) : []),
       ...overridden.refusals,
       ...(routes?.refusals ?? []),
+      ...(tables?.refusals ?? []),
     ],
     warnings: [
       ...(isNew ? [] : problems),
       ...overridden.warnings,
       ...(routes?.warnings ?? []),
+      ...(tables?.warnings ?? []),
       ...(await findUnusedBackupKey(options.dir, after)),
     ],
   };
+}
+
+/** @returns null unless the run replaces a service's release. An unfinished upgrade can always be taken back. */
+function findServiceChange(
+  dir: string,
+  { deployment, previousDeployment, appCompose, isDeployed }: ResolvedOptions,
+  releases: readonly Release[],
+  isNew: boolean,
+): ServiceChange | null {
+  const from = releases.find(({ version }) => version === previousDeployment?.release);
+  const to = requireRelease(releases, deployment.release);
+  if (!isDeployed || from?.service === undefined || to.service === undefined || from === to)
+    return null;
+  const booted = new Set(
+    Object.keys(deployment.members).flatMap(
+      (name) => readSharedRecord(dir, name)?.composeHash ?? [],
+    ),
+  );
+  // Other holders' members, and those started by hand, may run any file that is still allowed.
+  const mayRunTarget =
+    booted.size === 0 || deployment.invited !== undefined ? !isNew : booted.has(appCompose.hash);
+  const isGoingBack = releases.indexOf(to) < releases.indexOf(from);
+  return isGoingBack && (mayRunTarget || booted.size > 1) ? null : { from, to, isGoingBack };
 }
 
 async function checkMemberFiles(
