@@ -140,7 +140,7 @@ function runSteps(versions: readonly Version[], steps: readonly Step[]): number 
   return successCount;
 }
 
-test("every acknowledged field comes back, whichever versions the members run", () => {
+test("every acknowledged field comes back, whichever versions the members run", async () => {
   const numRuns = 60 * readWholeNumber("FUZZ_RUNS", 1);
   let successCount = 0;
   const property = fc.property(
@@ -153,6 +153,6 @@ test("every acknowledged field comes back, whichever versions the members run", 
       );
     },
   );
-  fc.assert(property, { numRuns });
+  await fc.assert(property, { numRuns });
   expect(successCount).toBeGreaterThan(numRuns);
 });
