@@ -219,6 +219,11 @@ test("verify and doctor report no permissions, another OS image, root scripts an
   const root = ["--root", verify.machines.attestationRoot];
   const connectArgs = [contract, "--rpc", rpcUrl, ...root, "--port", `${await freePort()}`];
   expectExit(await tryCli(["connect", ...connectArgs]), 1, "there is no ROOT_PASSWORD");
+  const allow = AbiFunction.encodeData(membershipAbi, "addOsImageHash", [
+    weakImageHashes[0] ?? "0x",
+  ]);
+  const sent = await rpc.call("eth_sendTransaction", [{ from: owner, to: contract, data: allow }]);
+  await waitForReceipt(rpc, sent as `0x${string}`, patienceMs);
   expectExit(
     await tryCli(["logs", "node1", "--dir", dir, ...root], { ETCDCTL_PASSWORD: "secret" }),
     1,
