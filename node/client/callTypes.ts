@@ -39,9 +39,14 @@ type JsonProperty<Call, Name extends string> = unknown extends Call
 /** The type of a value after a JSON round trip: for example, a Date becomes a string. */
 type Json<Value> = Value extends { toJSON(): infer Written }
   ? Written
-  : Value extends object
-    ? { [Name in keyof Value]: Json<Value[Name]> }
-    : Value;
+  : Value extends infer List & WithoutChanges
+    ? Json<List>
+    : Value extends object
+      ? { -readonly [Name in keyof Value]: Json<Value[Name]> }
+      : Value;
+
+/** Marks a list of a stored row, which the service cannot change in place. A client gets its own copy. */
+type WithoutChanges = Readonly<Record<Exclude<keyof unknown[], keyof (readonly unknown[])>, never>>;
 
 /**
  * The arguments of a call, derived from its route and schemas. An argument is required only if the route or its schema

@@ -12,9 +12,9 @@ import { quoted } from "../errors.ts";
 import { type Layout, toPublicKey } from "../stateMachine/owners/layout.ts";
 import { type Bytes, toBytes } from "../store/bytes.ts";
 import { fromUtf8 } from "../store/utf8.ts";
-import { snakeCase } from "./alias.ts";
 import type { AnyService } from "./anyService.ts";
 import { listInnerSchemas } from "./builder.ts";
+import { snakeCase } from "./fieldNames.ts";
 import { TemporaryRefusal } from "./refusal.ts";
 import { fieldKey, readRow, tryParseJson, type WritableCells } from "./tables.ts";
 

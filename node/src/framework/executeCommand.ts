@@ -4,13 +4,15 @@ import type { AdaptInput, AdaptResult } from "../stateMachine/backup/progress.ts
 import type { Admission } from "../stateMachine/private/queuedCalls.ts";
 import type { Transaction } from "../stateMachine/transaction.ts";
 import { singleKey } from "../store/bytes.ts";
-import { type FindCommand, parseInputAllowingSnakeCase } from "./alias.ts";
+import type { FindCommand } from "./alias.ts";
 import type { AnyService, Call } from "./anyService.ts";
 import type { CallInputs, Command } from "./commandTypes.ts";
 import type { Draft, DraftWrite } from "./draft.ts";
 import { type Duty, findDraftDuty } from "./duties.ts";
+import { parseInputAllowingSnakeCase } from "./fieldNames.ts";
 import { giveUpAsRoot } from "./giveUp.ts";
 import { release, updateHold } from "./heldEffects.ts";
+import { requireJson } from "./json.ts";
 import { bindReplacedTables } from "./readOnlyTables.ts";
 import { runReclaimRound } from "./reclaim.ts";
 import { createRefuse, refuse } from "./refusal.ts";
@@ -157,10 +159,8 @@ function parse(
 function encodeResult(result: unknown, description: string): string {
   requireSynchronous(result, description);
   if (result === undefined) return "204";
-  const body = JSON.stringify(result);
-  if (body === undefined)
-    throw new Error(`${description} returned a ${typeof result}: expected JSON`);
-  return `200${body}`;
+  requireJson(result, `${description}: the result`);
+  return `200${JSON.stringify(result)}`;
 }
 
 function requireSynchronous(result: unknown, description: string): void {

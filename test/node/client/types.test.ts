@@ -99,6 +99,15 @@ test("missing, misspelled and extra arguments are type errors", () => {
   typeCheck(() => lotsClient.call("GET /lots/:id/bids", { params: { id: "1" }, query: {} }));
 });
 
+test("a client may change the lists of a row that it has received", () => {
+  const row = z.object({ tags: z.array(z.string()), pair: z.tuple([z.int(), z.string()]) });
+  const notes = service("notes", { rows: table(row) }).query("GET /note", (c) => c.rows.get("a"));
+  typeCheck(async () => {
+    const note = await cluster.service<typeof notes>().call("GET /note");
+    expectTypeOf<NonNullable<typeof note>>().toEqualTypeOf<z.output<typeof row>>();
+  });
+});
+
 test("a watch yields the table's row type, and accepts only watch routes", () => {
   typeCheck(async () => {
     for await (const { rows, changes } of flagsClient.watch("GET /flags")) {

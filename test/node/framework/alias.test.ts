@@ -3,9 +3,9 @@ import { expect, test } from "vitest";
 import {
   type Alias,
   createCommandFinder,
-  parseInputAllowingSnakeCase,
   translateFields,
 } from "../../../node/src/framework/alias.ts";
+import { parseInputAllowingSnakeCase } from "../../../node/src/framework/fieldNames.ts";
 import { service, z } from "../../../node/src/framework/service.ts";
 
 const port = z.strictObject({ hostPort: z.int() });
@@ -63,8 +63,10 @@ test("a command is found by its own route and by its alias, but a query is not",
 });
 
 test("field names are not translated in input that the schema would refuse anyway", () => {
-  const fields = Object.fromEntries(Array.from({ length: 101 }, (_, nth) => [`k${nth}`, 1]));
-  expect(() => translateFields(alias, body, { spec: fields })).toThrow("request.invalid");
+  const fields = Object.fromEntries(Array.from({ length: 1_010 }, (_, nth) => [`k${nth}`, 1]));
+  expect(() => translateFields(alias, body, { spec: { ...fields, open_ports: [] } })).toThrow(
+    "request.invalid",
+  );
   expect(translateFields(alias, body, { by_name: fields })).toEqual({ byName: fields });
   const tooManyHosts = Array.from({ length: 4 }, () => ({ host_port: 1 }));
   expect(translateFields(alias, body, { hosts: tooManyHosts })).toEqual({ hosts: tooManyHosts });
@@ -76,19 +78,46 @@ test("field names are not translated in input that the schema would refuse anywa
   expect(translateFields(alias, body, { restart: deep })).toHaveProperty("restart");
 });
 
-test("a call's primary route accepts snake_case names only if the names as sent are invalid", () => {
+test("a call's primary route accepts snake_case names, also for fields that are optional", () => {
   const input = { container_spec: { env: { my_path: "a" }, open_ports: [{ host_port: 1 }] } };
   expect(parseInputAllowingSnakeCase(body, "body", input)).toEqual({
     data: { containerSpec: { env: { my_path: "a" }, openPorts: [{ hostPort: 1 }] } },
   });
   const loose = z.looseObject({ hostPort: z.int().optional() });
   expect(parseInputAllowingSnakeCase(loose, "body", { host_port: 1 })).toEqual({
-    data: { host_port: 1 },
+    data: { hostPort: 1 },
   });
   expect(parseInputAllowingSnakeCase(port, "body", { host_port: 1, hostPort: 2 })).toEqual({
-    problems: [expect.stringContaining("unknown field")],
+    problems: [expect.stringContaining("host_port and hostPort are the same")],
   });
   expect(parseInputAllowingSnakeCase(port, "body", { host_port: "one" })).toEqual({
     problems: [expect.stringContaining("body.hostPort: expected")],
+  });
+});
+
+test("a schema that contains itself, or that has an id, gets its fields at any depth", () => {
+  const order = z.object({ dryRun: z.boolean().default(false) }).meta({ id: "order" });
+  const tree = z.object({
+    order: order.optional(),
+    get subTrees() {
+      return z.array(tree).default([]);
+    },
+  });
+  const input = { sub_trees: [{ sub_trees: [{ order: { dry_run: true } }] }] };
+  expect(parseInputAllowingSnakeCase(tree, "body", input)).toEqual({
+    data: { subTrees: [{ subTrees: [{ order: { dryRun: true }, subTrees: [] }] }] },
+  });
+});
+
+test("many unknown fields never hide a field in snake_case", () => {
+  const order = z.object({ dryRun: z.boolean().default(false) });
+  const parse = (count: number, more: object) => {
+    const unknown = Object.fromEntries(Array.from({ length: count }, (_, nth) => [`k${nth}`, 1]));
+    return parseInputAllowingSnakeCase(order, "body", { ...unknown, ...more });
+  };
+  expect(parse(500, { dry_run: true })).toEqual({ data: { dryRun: true } });
+  expect(parse(5_000, { dryRun: true })).toEqual({ data: { dryRun: true } });
+  expect(parse(5_000, { dry_run: true })).toEqual({
+    problems: [expect.stringContaining("unknown fields")],
   });
 });

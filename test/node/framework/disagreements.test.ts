@@ -218,41 +218,36 @@ test.each([
     "upgrade",
     table(z.object({ part: z.custom(Boolean) }), { upgrade: () => ({ part: constant }) }),
   ],
-])("code that changes a row's %s does not change the next read", (_, rows) => {
+])("code cannot change a row's %s for the next read", (_, rows) => {
   const old = table(z.object({}), { key: "dstack-cluster/shop/rows" });
   const shop = service("shop", { old, rows: rows as ReturnType<typeof table<unknown>> })
     .command("POST /old", (c) => c.old.set("a", {}))
     .query("GET /count", (c) => (c.rows.get("a") as { part: typeof constant }).part.tags.push("x"));
   const cluster = inMemory([shop]);
   cluster.call("POST /old");
-  expect([cluster.call("GET /count").body, cluster.call("GET /count").body]).toEqual([1, 1]);
+  expect(() => cluster.call("GET /count")).toThrow("not extensible");
 });
 
 test("a command reads its own write as later reads do, whatever JSON does to it", async () => {
   const odd = fc.constantFrom<unknown>(-0, "\ud800", JSON.parse('{"__proto__":{"a":1}}'));
-  const anything = fc.anything({
-    withDate: true,
-    withMap: true,
-    withSet: true,
-    withSparseArray: true,
-  });
-  // JSON refuses the typed arrays of bigints that `withTypedArray` would add.
-  const typed = fc.oneof(fc.uint8Array(), fc.int32Array(), fc.float64Array());
   await fc.assert(
-    fc.property(fc.array(fc.oneof(anything, odd, typed)), (row) => {
-      const reads: unknown[] = [];
-      const shop = service("shop", { row: value(z.array(z.unknown())) })
-        .command("POST /row", (c) => {
-          c.row.set(row);
-          reads.push(c.row.get());
-        })
-        .query("GET /row", (c) => reads.push(c.row.get()));
-      const cluster = inMemory([shop]);
-      cluster.call("POST /row");
-      cluster.call("GET /row");
-      const stored = JSON.parse(JSON.stringify(row));
-      expect(reads).toEqual([stored, stored]);
-    }),
+    fc.property(
+      fc.array(fc.oneof(fc.jsonValue(), fc.date({ noInvalidDate: true }), odd)),
+      (row) => {
+        const reads: unknown[] = [];
+        const shop = service("shop", { row: value(z.array(z.unknown())) })
+          .command("POST /row", (c) => {
+            c.row.set(row);
+            reads.push(c.row.get());
+          })
+          .query("GET /row", (c) => reads.push(c.row.get()));
+        const cluster = inMemory([shop]);
+        cluster.call("POST /row");
+        cluster.call("GET /row");
+        const stored = JSON.parse(JSON.stringify(row));
+        expect(reads).toEqual([stored, stored]);
+      },
+    ),
   );
 });
 

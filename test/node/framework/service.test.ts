@@ -258,7 +258,7 @@ test("a command that throws or writes too much fails only its own call", () => {
       "too large",
     );
   }
-  expect(() => cluster.call("POST /symbol")).toThrow("returned a symbol");
+  expect(() => cluster.call("POST /symbol")).toThrow("has the type Symbol");
   expect(cluster.call("GET /bad").body).toEqual({});
 });
 

@@ -2,8 +2,9 @@
  * Reads the query parameters of a URL. Each parameter must be known (its snake_case spelling is accepted too), appear
  * only once, and have a valid value.
  */
+import { isUtf8 } from "node:buffer";
 import { quoted } from "../../errors.ts";
-import { snakeCase } from "../../framework/alias.ts";
+import { snakeCase } from "../../framework/fieldNames.ts";
 import { type Bytes, toBytes } from "../../store/bytes.ts";
 import { invalid } from "./jsonBody.ts";
 import type { RequestError } from "./problem.ts";
@@ -22,6 +23,8 @@ export function readQuery(
 ): Query {
   const query = new Map<string, string>();
   if (search === "") return query;
+  if (!isUtf8(Buffer.from(decodeBytes(search), "latin1")))
+    throw invalid("query", `the query: expected UTF-8, percent-encoded, got ${quoted(search)}`);
   for (const [sentName, value] of new URLSearchParams(search)) {
     const name = knownNames.includes(sentName)
       ? sentName
@@ -86,15 +89,20 @@ export function readHex(query: Query, name: string, bytesMax: number): string | 
  * @throws RequestError request.invalid, also for an empty value
  */
 export function readBytesParameter(search: string, name: string): Bytes {
-  const query = readQuery(search, [name]);
+  const query = readQuery(search.replace(/%[89a-f][\da-f]/gi, "?"), [name]);
   const [, text = ""] = new RegExp(`(?:^|&)${name}=([^&]*)`).exec(search) ?? [];
   if (!/^(?:%[0-9a-fA-F]{2}|[!-$&-~])+$/.test(text)) {
     throw invalidParameter(query, name, "one byte or more, percent-encoded");
   }
-  const decoded = text
-    .replaceAll("+", " ")
-    .replace(/%(..)/g, (_, digits) => String.fromCharCode(Number.parseInt(digits, 16)));
-  return toBytes(decoded);
+  return decodeBytes(text.replaceAll("+", " "));
+}
+
+function decodeBytes(text: string): Bytes {
+  return toBytes(
+    text.replace(/%([\da-f]{2})/gi, (_, digits) =>
+      String.fromCharCode(Number.parseInt(digits, 16)),
+    ),
+  );
 }
 
 function invalidParameter(query: Query, name: string, expected: string): RequestError {

@@ -2,8 +2,9 @@
  * With `SNAKE_CASE=on`, responses contain each field under both its snake_case and its camelCase name. Clients of
  * earlier systems use some of the same paths as our own programs, and nothing in a request tells the two apart.
  */
-import { snakeCase } from "../../framework/alias.ts";
+
 import type { AnyService } from "../../framework/anyService.ts";
+import { snakeCase } from "../../framework/fieldNames.ts";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
 import type { Steps } from "../../store/steps.ts";
 import { type HttpResponse, jsonResponseInSteps, jsonType } from "../message/response.ts";

@@ -1,5 +1,5 @@
 /** Applies owners' changes to the desired state of deployments. */
-import { fromSnakeCase } from "../../framework/alias.ts";
+import { fromSnakeCase } from "../../framework/fieldNames.ts";
 import type { Served, Timer } from "../../framework/service.ts";
 import type { Rows } from "../../framework/tables.ts";
 import { frontsAfterRollback, type PortRange, requireFreeFronts } from "./front/fronts.ts";
