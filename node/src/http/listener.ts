@@ -66,7 +66,7 @@ export function createListener(
 
 /** This replaces the global Request and Response by lighter versions, which halves the cost of reads. */
 export function createRouteListener(app: Hono<Bindings>): ReturnType<typeof getRequestListener> {
-  const route = getRequestListener(app.fetch, {
+  return getRequestListener(app.fetch, {
     errorHandler: (cause) => {
       const reason = cause instanceof Error ? cause.message : String(cause);
       const message = `${reason}: expected a Host header with a name and an optional port, and a path that begins with "/"`;
@@ -75,23 +75,6 @@ export function createRouteListener(app: Hono<Bindings>): ReturnType<typeof getR
       return new Response(body, { status, headers: { "content-type": type } });
     },
   });
-  return (request, response) => {
-    if (request.url !== undefined) request.url = resolveTarget(request.url);
-    return route(request, response);
-  };
-}
-
-const backslashOrEncodedDots = /^[^?]*(?:\\|\/\.?%2e)/i;
-
-/**
- * The URL standard reads a backslash in a path as a slash, and `%2e` in a dot segment as a dot. Released clients may
- * rely on that, but hono's adapter refuses both.
- */
-function resolveTarget(target: string): string {
-  if (!backslashOrEncodedDots.test(target)) return target;
-  if (!target.startsWith("/")) return URL.parse(target)?.href ?? target;
-  const { pathname, search } = new URL(`http://member${target}`);
-  return `${pathname}${search}`;
 }
 
 /** Passes on the requests that are well-formed and within the limits of their connection, and refuses the others. */

@@ -7,18 +7,19 @@ import type { Log } from "../runtime/ports.ts";
 import { otherPath } from "./app.ts";
 import { getRequestId } from "./message/requestId.ts";
 import { normalizePath } from "./routes/endpoint.ts";
-import { matchesPath } from "./routes/precedence.ts";
+import { byPrecedence, matchesPath } from "./routes/precedence.ts";
+import { directRoutes } from "./routes/table.ts";
 
 type Router = { readonly routes: readonly { readonly path: string }[] };
 
 export function logRequests(server: Server, { routes }: Router, log: Log): void {
-  const patterns = [...new Set(routes.map(({ path }) => path.replace(/:(\w+)/g, "{$1}")))];
+  const patterns = [...routes, ...directRoutes]
+    .map(({ path }) => ({ path: path.replace(/:(\w+)/g, "{$1}") }))
+    .toSorted(byPrecedence);
 
   function findRoute(url: string): string {
     const path = normalizePath(url.split("?", 1)[0] ?? "");
-    // Calls of etcd's API have lines of their own, with their methods.
-    const [outsideRouter = otherPath] = /^\/(?:v3|livez|readyz|version)\b/.exec(path) ?? [];
-    return patterns.find((pattern) => matchesPath(pattern, path)) ?? outsideRouter;
+    return patterns.find((pattern) => matchesPath(pattern.path, path))?.path ?? otherPath;
   }
 
   server.prependListener("request", (request: IncomingMessage, response: ServerResponse) => {

@@ -1,12 +1,8 @@
 /**
- * Routes that 0.2.0 added. A service that was written before may have one of them, so a user's route replaces them. This
+ * Routes that 0.2.0 added to the built-in services. A service that was written before may have one of them, so a user's route replaces them. This
  * list does not grow: new routes begin with `/@cluster/`, which a service cannot declare. `{}` stands for a parameter.
  */
 export const replaceableRoutes: readonly string[] = [
-  "GET /livez",
-  "GET /readyz",
-  "GET /summary",
-  "GET /transactions",
   "POST /undeploy",
   "GET /api/v1/deployments/{}/output",
   "GET /api/v1/deployments/{}/usage",

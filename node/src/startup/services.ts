@@ -9,6 +9,7 @@ import { ClusterError, getErrorMessage } from "../errors.ts";
 import type { AnyService } from "../framework/anyService.ts";
 import { findDisagreements } from "../framework/disagreements.ts";
 import { findPublicRoutesProblem, openPublicRoutes } from "../http/routes/publicRoutes.ts";
+import { findTakenRoutes } from "../http/routes/table.ts";
 import {
   availableNames,
   type ExternalSystems,
@@ -16,6 +17,7 @@ import {
   listDisabled,
   loadBuiltIn,
   noExternalSystems,
+  replaceableRoutes,
   type ServiceSelection,
 } from "../services/load.ts";
 import { compareWithSecondLoad } from "./secondLoad.ts";
@@ -68,7 +70,11 @@ export async function loadServices(
       `${listener.name} handles the events of contracts, but the service events is off: turn it on with SERVICES_ON or SERVICES_OFF. A release and its deployment also need --full`,
     );
   }
-  return [...builtIn.filter(({ name }) => loaded.every((other) => other.name !== name)), ...loaded];
+  const kept = builtIn.filter(({ name }) => loaded.every((other) => other.name !== name));
+  const services = [...kept, ...loaded];
+  const taken = findTakenRoutes(services, replaceableRoutes);
+  if (taken.length > 0) throw servicesError(taken.join("\n"));
+  return services;
 }
 
 async function loadServiceFile(file: string, warn: Warn): Promise<readonly AnyService[]> {

@@ -2,8 +2,8 @@
 import type { Call } from "../../../node/src/framework/anyService.ts";
 import { isWrite } from "../../../node/src/framework/rights.ts";
 import { serviceKey } from "../../../node/src/framework/tables.ts";
-import { listRoutes } from "../../../node/src/http/app.ts";
 import type { RouteDescription } from "../../../node/src/http/routes/openapi.ts";
+import { directRoutes, listRoutes } from "../../../node/src/http/routes/table.ts";
 import { aliases, services } from "../../../node/src/services/registry.ts";
 import type { Pages } from "./files.ts";
 import { formatPage, formatTable } from "./markdown.ts";
@@ -12,10 +12,10 @@ import { escapeText, formatCode, rebaseLinks } from "./text.ts";
 const pagePath = "docs/reference/routes.md";
 
 const introduction = `Every member serves these routes. [HTTP API](docs/http-api.md) explains their errors, retries and consistency. A running node
-also describes the fields of requests and responses, at \`/docs\` and \`/openapi.json\`.
+also describes the fields of requests and responses, at \`/docs\` and \`/openapi.json\`.`;
 
-The same port serves [etcd's API](docs/store.md): gRPC, \`POST /v3/…\`, \`GET /version\`, and the
-[health checks](docs/reference/health.md#health-checks) \`/livez\` and \`/readyz\`.`;
+const etcdIntroduction = `These routes respond as [etcd](docs/store.md) does, and the same port serves its gRPC methods. A path that begins with \`/v3/\` is also
+served under \`/v3beta/\` and \`/v3alpha/\`.`;
 
 const servicesIntroduction = `A service's routes return 404 while [it is off](docs/configuration.md#choosing-the-services). With [permissions](docs/access.md) on,
 a caller needs the permission in the last column, either for the key \`${serviceKey("SERVICE")}\`, or for the route's own key, such as
@@ -33,6 +33,13 @@ export function generateRoutesPage(): Pages {
     'Here, "root" is the store\'s user `root`.',
     formatRoutes(
       routes.filter(({ declared, alias }) => declared === undefined && alias === undefined),
+    ),
+    "## etcd's routes",
+    etcdIntroduction,
+    formatCode(
+      ...directRoutes
+        .filter(({ path }) => !/^\/v3[ab]/.test(path))
+        .map(({ method, path }) => `${method} ${path}`),
     ),
     "## Services",
     servicesIntroduction,

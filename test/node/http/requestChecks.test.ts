@@ -85,7 +85,7 @@ test("a preflight request is granted only for listed origins", async () => {
     const { headers } = await ask("/v3/kv/put", { method: "OPTIONS", headers: { origin } });
     return headers.get("access-control-allow-headers");
   };
-  expect(await preflight(listed)).toMatch(/authorization, content-type, idempotency-key/);
+  expect(await preflight(listed)).toBe("*, authorization");
   expect(await preflight("https://elsewhere.example")).toBeNull();
 });
 

@@ -173,13 +173,16 @@ test.each([
   "/%2e/increment",
   "/a\\..\\increment",
   "http://node/a/%2e./increment",
-])("the target %s is resolved as the URL standard says", async (target) => {
-  const { open, asked } = await start();
-  const socket = await open();
-  socket.write(increment(target));
-  expect(await nextResponse(socket)).toMatch(/^HTTP\/1.1 200/);
-  expect(asked).toHaveLength(1);
-});
+])(
+  "the target %s is refused, although the URL standard resolves it to a command",
+  async (target) => {
+    const { open, asked } = await start();
+    const socket = await open();
+    socket.write(increment(target));
+    expect(await nextResponse(socket)).toMatch(/^HTTP\/1.1 400/);
+    expect(asked).toEqual([]);
+  },
+);
 
 /**
  * The Node.js server that gets the next request. Tests shorten its limits after they have connected, because a slow

@@ -6,7 +6,6 @@
  */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
-import type { AnyService } from "../../framework/anyService.ts";
 import type { NodeApi } from "../../runtime/nodeApi.ts";
 import { toReadiness } from "../../runtime/report/readiness.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
@@ -75,7 +74,7 @@ export function watchHealth(
  * @returns whether the request is such a probe, in which case it is handled here
  */
 export function handleProbe(
-  { service, services }: { readonly service: NodeApi; readonly services: readonly AnyService[] },
+  { service }: { readonly service: NodeApi },
   { url = "", method = "", headers }: IncomingMessage,
   response: ServerResponse,
 ): boolean {
@@ -83,10 +82,6 @@ export function handleProbe(
   // HAProxy checks with OPTIONS by default. A browser's preflight request names a method.
   if (probe === undefined || !["GET", "HEAD", "OPTIONS"].includes(method)) return false;
   if (headers["access-control-request-method"] !== undefined) return false;
-  const isReplaced = services.some(({ calls }) =>
-    calls.some(({ route }) => route === `GET /${probe}`),
-  );
-  if (isReplaced) return false;
   const health = probe === "livez" ? ({ ok: true } as const) : toReadiness(service.health());
   const body = health.ok ? "ok\n" : `not ready: ${health.reason}\n`;
   response.writeHead(health.ok ? 200 : 503, {

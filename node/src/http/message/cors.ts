@@ -42,7 +42,7 @@ export function applyCors(
   const isListed = origins.includes(origin) || (isMemberOrigin(origin) && !lendsAccess(request));
   if (!isListed && !isOwnOrigin(origin, request, service)) return false;
   response.setHeader(allowOriginHeader, origin);
-  response.setHeader("access-control-expose-headers", "x-request-id, retry-after, location");
+  response.setHeader("access-control-expose-headers", "*");
   if (!isListed || request.method !== "OPTIONS") return false;
   response.writeHead(204, preflight).end();
   return true;
@@ -57,8 +57,8 @@ export function lendsAccess({ socket }: IncomingMessage): boolean {
 
 const preflight = {
   "access-control-allow-methods": "GET, HEAD, POST, PUT, PATCH, DELETE",
-  "access-control-allow-headers":
-    "authorization, content-type, idempotency-key, last-event-id, x-request-id",
+  // The wildcard does not cover `authorization`.
+  "access-control-allow-headers": "*, authorization",
   "access-control-max-age": "600",
   vary: "origin",
 } as const;

@@ -3,6 +3,7 @@ import { quoted } from "../../errors.ts";
 import type { AnyService, Call } from "../../framework/anyService.ts";
 import { RequestError } from "../message/problem.ts";
 import type { Endpoint } from "./endpoint.ts";
+import type { RouteDescription } from "./openapi.ts";
 import { toRouteKey } from "./precedence.ts";
 
 /** The node's own routes that may be listed. The others take a login, or cost too much. */
@@ -45,20 +46,21 @@ export function findPublicRoutesProblem(
  */
 export function selectPublicRoutes(
   endpoints: readonly Endpoint[],
+  directRoutes: readonly RouteDescription[],
   routes: readonly string[],
 ): readonly Endpoint[] {
   const listed = endpoints.filter((endpoint) => {
     const key = toRouteKey(endpoint);
     return endpoint.declared?.call.isPublic ?? (ownRoutes.includes(key) && routes.includes(key));
   });
-  return endpoints.flatMap((endpoint): readonly Endpoint[] => {
-    if (listed.includes(endpoint)) return [endpoint];
-    if (!listed.some((other) => overlaps(endpoint, other))) return [];
-    const { method, path, about } = endpoint;
-    return [
-      { method, path, about, handle: (_, { req }) => Promise.reject(notPublic(req.path, routes)) },
-    ];
-  });
+  const competing = [...endpoints.filter((each) => !listed.includes(each)), ...directRoutes].filter(
+    (route) => listed.some((other) => overlaps(route, other)),
+  );
+  const handle: Endpoint["handle"] = (_, { req }) => Promise.reject(notPublic(req.path, routes));
+  return [
+    ...listed,
+    ...competing.map(({ method, path, about }) => ({ method, path, about, handle })),
+  ];
 }
 
 export function notPublic(path: string, routes: readonly string[]): RequestError {
@@ -73,7 +75,7 @@ function findCall(services: readonly AnyService[], route: string): Call | undefi
   return services.flatMap(({ calls }) => calls).findLast((call) => toRouteKey(call) === key);
 }
 
-function overlaps(one: Endpoint, other: Endpoint): boolean {
+function overlaps(one: RouteDescription, other: RouteDescription): boolean {
   const [a, b] = [one.path.split("/"), other.path.split("/")];
   return (
     one.method === other.method &&

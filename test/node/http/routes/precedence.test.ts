@@ -3,7 +3,7 @@ import type { IncomingMessage } from "node:http";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { AnyService } from "../../../../node/src/framework/anyService.ts";
-import { service } from "../../../../node/src/framework/service.ts";
+import { service, z } from "../../../../node/src/framework/service.ts";
 import { createApp } from "../../../../node/src/http/app.ts";
 import { collectHotCalls, findHotCall } from "../../../../node/src/http/hotPath.ts";
 import {
@@ -11,6 +11,7 @@ import {
   noExternalSystems,
   replaceableRoutes,
 } from "../../../../node/src/services/load.ts";
+import { inMemory } from "../../../../node/src/testing/inMemory.ts";
 import { fixture } from "../fixture.ts";
 import { host, start } from "../wire.ts";
 
@@ -50,7 +51,7 @@ test("the router and the fast path choose the same route, whatever the order of 
   const sent = fc.array(literals, { minLength: 1, maxLength: 3 }).map(toPath);
   const property = fc.property(paths, sent, async (declared, path) => {
     const services = [serviceWithRoutes(declared)];
-    const chosen = await findChosenRoute(services, `${path}/?`);
+    const chosen = await findChosenRoute(services, `/${path}?`);
     expect(await findChosenRoute([serviceWithRoutes(declared.toReversed())], path)).toBe(chosen);
     const request = { method: "POST", url: path, headers: { host: "a" } } as IncomingMessage;
     const hot = findHotCall(collectHotCalls(services), request);
@@ -69,10 +70,11 @@ test("a path with parameters handles methods that a fixed path lacks, and Allow 
   expect([status, headers.get("allow")]).toEqual([405, "GET, HEAD, POST, OPTIONS"]);
 });
 
-test("a user's service replaces every route that 0.2.0 added, but no older one", async () => {
+test("a user's service replaces every route that 0.2.0 added", async () => {
   const builtIn = await loadBuiltIn(noExternalSystems);
   const earlier = service("earlier", {});
-  const routes = replaceableRoutes.map((key) => {
+  const own = ["GET /livez", "GET /readyz", "GET /summary", "GET /transactions"];
+  const routes = [...own, ...replaceableRoutes].map((key) => {
     let count = 0;
     return key.replaceAll("{}", () => `:own${count++}`);
   });
@@ -88,17 +90,61 @@ test("a user's service replaces every route that 0.2.0 added, but no older one",
     if (method === "GET") expect(body).toBe(JSON.stringify(route));
     else expect(JSON.stringify(asked.at(-1))).toMatch(new RegExp(`earlier.*${route}`));
   }
-
-  const late = service("late", {}).query("GET /status", () => 1);
-  expect(() => createApp({ ...fixture(), services: [late], replaceableRoutes })).toThrow(
-    "is a route of the node",
-  );
 });
 
-test("a service that overlaps a node route with parameters starts, and the node's route wins", async () => {
-  const shop = service("shop", {}).query("GET /receipts/:number", () => "the shop's");
-  const app = createApp({ ...fixture(), services: [shop], replaceableRoutes });
-  expect(await (await app.request("/receipts/x")).json()).toMatchObject({ status: 400 });
+test.each([
+  "GET /status",
+  "GET /version",
+  "GET /receipts/:id",
+  "GET /docs/:page",
+  "POST /v3/kv/put",
+])("a service with the node's route %s is refused in its tests", (route) => {
+  const shop = service("shop", {}).query(route as "GET /", () => 1);
+  expect(() => inMemory([shop])).toThrow(`shop: ${route} is a route of the node`);
+});
+
+test("a service gets the paths beside etcd's, and etcd keeps its own", async () => {
+  const shop = service("shop", {})
+    .query("POST /v3/:first/:second", { body: z.unknown() }, () => "any")
+    .query("POST /v3/orders", { body: z.unknown() }, () => "orders")
+    .query("GET /livez/deep", () => "deep")
+    .query("GET /:name", () => "name");
+  const { server } = await start({}, { services: [shop] });
+  const send = async (method: string, path: string) =>
+    (await fetch(`http://${host}:${server.port}${path}`, { method })).text();
+  expect(await send("POST", "/v3/orders")).toBe('"orders"');
+  expect(await send("POST", "/v3/kv/other")).toBe('"any"');
+  expect(await send("GET", "/livez/deep")).toBe('"deep"');
+  expect(await send("GET", "/livez/other")).toBe("ok\n");
+  expect(await send("GET", "/version")).toContain("etcdserver");
+  expect(await send("POST", "/v3/kv/range")).toContain("key is not provided");
+  expect(await send("POST", "/v3/a/b/c")).toContain('"message":"Not Found"');
+});
+
+test.each([
+  ["DELETE /seats/", 400],
+  ["DELETE /seats//", 400],
+  ["DELETE //seats/", 400],
+  ["PUT /rooms//a1", 400],
+  ["PUT /rooms/a/", 400],
+  ["PUT /rooms/a//", 400],
+  ["GET /seats/", 400],
+  ["GET /seats?q=caf%E9", 400],
+  ["GET /seats?q=caf%C3%A9+100%", 200],
+  ["GET //seats", 200],
+  ["GET /seats/a1/", 200],
+])("%s responds with %i, and never runs another command", async (request, status) => {
+  const hall = service("hall", {})
+    .query("GET /seats", { query: z.object({ q: z.string().optional() }) }, () => 1)
+    .query("GET /seats/:seat", () => 1)
+    .command("DELETE /seats", () => 1)
+    .command("DELETE /seats/:seat", () => 1)
+    .command("PUT /rooms/:room", () => 1)
+    .command("PUT /rooms/:room/:seat", () => 1);
+  const { server, asked } = await start({}, { services: [hall] });
+  const [method = "", path = ""] = request.split(" ");
+  expect((await fetch(`http://${host}:${server.port}${path}`, { method })).status).toBe(status);
+  expect(asked.filter(([kind]) => kind === "command")).toEqual([]);
 });
 
 test("a service cannot declare a route with the node's prefix", () => {
