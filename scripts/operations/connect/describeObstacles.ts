@@ -95,5 +95,6 @@ function describeImage(hash: string | null): Description {
   // A hash does not show whether its image has a root shell, and no list of those that do stays complete.
   if (findProductionImageName(`0x${hash}`) === null)
     return { lines: [`${problem} It is unknown, and may be for development.`, remedy] };
-  return { lines: [problem], option: `--os-image 0x${hash}` };
+  const condition = "  Allowing it helps only if a member has run it. Otherwise:";
+  return { lines: [problem, condition, remedy], option: `--os-image 0x${hash}` };
 }
