@@ -91,11 +91,17 @@ export class RelayError extends Error {
   readonly outcome: Outcome;
   /** How long to avoid this member, from its `Retry-After` header. */
   readonly backoffMs: number | undefined;
+  /** Whether the relay claims that the gateway does not know the key, as after a restart. */
+  readonly isKeyUnknown: boolean;
 
-  constructor(message: string, { outcome, backoffMs }: Pick<RelayError, "outcome" | "backoffMs">) {
+  constructor(
+    message: string,
+    fields: Pick<RelayError, "outcome" | "backoffMs"> & { readonly isKeyUnknown?: boolean },
+  ) {
     super(message);
-    this.outcome = outcome;
-    this.backoffMs = backoffMs;
+    this.outcome = fields.outcome;
+    this.backoffMs = fields.backoffMs;
+    this.isKeyUnknown = fields.isKeyUnknown ?? false;
   }
 }
 

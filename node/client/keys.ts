@@ -192,5 +192,6 @@ export function toRelayError(
   { code, title, detail = title }: Problem,
 ): RelayError {
   const backoffMs = parseRetryAfterMs(response);
-  return new RelayError(`${code}: ${detail}`, { outcome: "indefinite", backoffMs });
+  const isKeyUnknown = response.status === 400;
+  return new RelayError(`${code}: ${detail}`, { outcome: "indefinite", backoffMs, isKeyUnknown });
 }

@@ -7,6 +7,14 @@ const retryableStatuses = [408, 421, 429, 502, 503, 504];
 /** `http.404` and `http.405` are responses without a problem document. Unless they are etcd's, they do not come from a member. */
 const retryableCodes = ["receipt.notYet", "http.404", "http.405"];
 
+/** gRPC's code for a call that was cancelled while it ran. */
+const grpcCancelled = 1;
+
+/** Whether the response is neither a member's problem document nor an error of etcd's API. */
+export function isForeign({ code, grpcCode }: Problem): boolean {
+  return code.startsWith("http.") && grpcCode === undefined;
+}
+
 /** Whether the same call may succeed soon, or with another member. */
 export function isRetryable({ status, code, outcome, grpcCode }: Problem): boolean {
   if (outcome === "indefinite" || retryableStatuses.includes(status)) return true;
@@ -33,7 +41,9 @@ export async function readProblem(response: Response): Promise<Problem> {
   const title =
     etcdError?.message ?? `expected a problem document, got ${JSON.stringify(text.slice(0, 200))}`;
   // etcd's clients know its errors by their texts. This one means that the call has not run.
-  const outcome = status < 500 || title === "etcdserver: no leader" ? "definite" : "indefinite";
+  const hasNoLeader = title === "etcdserver: no leader";
+  const isRefusal = status < 500 && etcdError?.code !== grpcCancelled;
+  const outcome = isRefusal || hasNoLeader ? "definite" : "indefinite";
   const problem = { status, code: `http.${status}`, title, outcome } as const;
   return etcdError === null ? problem : { ...problem, grpcCode: etcdError.code };
 }

@@ -1,4 +1,5 @@
 /** Builds the arguments of `fetch` from a route and its arguments. */
+import { type CallKind, findCallKind } from "./callKind.ts";
 
 /** Options for any call. */
 export type CallOptions = {
@@ -23,17 +24,12 @@ export type Request = {
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string | null;
-  /** A `command` can be repeated because of its key. A `write` has no key, so it must not arrive twice. */
-  readonly kind: "read" | "command" | "write";
+  readonly kind: CallKind;
   /** The same for all attempts of a command; null for other calls. */
   readonly idempotencyKey: string | null;
   /** Whether the caller has chosen the key, and so relies on it. */
   readonly hasOwnKey?: boolean;
 };
-
-/** Only services' commands use idempotency keys. The store's routes and the node's own ignore them. */
-const keylessPath = /^\/(v3|v3beta|v3alpha|@cluster)\//;
-const storeReadPath = /^\/v3.*\/(range|get|list|status|leases|timetolive|authenticate)$/;
 
 /** @throws TypeError for a parameter that is missing, or cannot be part of a path */
 export function buildRequest(route: string, input: CallInput): Request {
@@ -48,7 +44,7 @@ export function buildRequest(route: string, input: CallInput): Request {
     value === undefined ? [] : [[name, String(value)]],
   );
   const search = query.length === 0 ? "" : `?${new URLSearchParams(Object.fromEntries(query))}`;
-  const kind = findKind(method, filledPath);
+  const kind = findCallKind(method, filledPath);
   return {
     method,
     path: `${filledPath}${search}`,
@@ -59,11 +55,6 @@ export function buildRequest(route: string, input: CallInput): Request {
     hasOwnKey: input.idempotencyKey !== undefined,
     body: input.body === undefined ? null : JSON.stringify(input.body),
   };
-}
-
-function findKind(method: string, path: string): Request["kind"] {
-  if (method === "GET" || storeReadPath.test(path)) return "read";
-  return keylessPath.test(path) ? "write" : "command";
 }
 
 function encodeSegment(name: string, value: string | undefined): string {

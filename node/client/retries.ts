@@ -4,6 +4,7 @@
  * Safety assumes: members remember the key, so that a command takes effect only once, however often it is sent. A write
  * without a key is sent again only if it has certainly not run.
  */
+import { maySendAgain } from "./callKind.ts";
 import type { Discover } from "./discovery.ts";
 import {
   type CallError,
@@ -17,7 +18,7 @@ import {
   UnansweredError,
 } from "./errors.ts";
 import type { Members } from "./members.ts";
-import { isRetryable, parseRetryAfterMs, readProblem } from "./problem.ts";
+import { isForeign, isRetryable, parseRetryAfterMs, readProblem } from "./problem.ts";
 import type { CallOptions, Request } from "./request.ts";
 import { createTimeout, pause, runUntilAborted } from "./timeout.ts";
 
@@ -92,7 +93,12 @@ export async function callWithRetries<Result>(
           throw new UnansweredError(message, { outcome, idempotencyKey }, { cause: error });
         },
       );
-      const context = { ...connection, token, signal: timeout.signal };
+      const context = {
+        ...connection,
+        token,
+        signal: timeout.signal,
+        isFirstAtMember: !reasons.has(url),
+      };
       const attemptResult = await attemptCall(context, request, url, read);
       if (attemptResult.kind === "succeeded") return attemptResult.result;
       if (attemptResult.kind === "refused") {
@@ -101,14 +107,14 @@ export async function callWithRetries<Result>(
         const mayDropKey = idempotencyKey !== null && !request.hasOwnKey && outcome === "definite";
         if (problem.code !== keyUnsupported || !mayDropKey)
           throw toRefusedError(problem, { outcome, idempotencyKey });
-        // Only members know that a command is anchored, and so takes no key.
+        // Only members know that a route is raw or anchored, and so takes no key.
         idempotencyKey = null;
         request = { ...request, kind: "write", idempotencyKey };
         continue;
       }
       if (request.kind !== "read" && attemptResult.outcome === "indefinite") outcome = "indefinite";
       ({ cause, pauseMs } = attemptResult);
-      if (request.kind === "write" && outcome === "indefinite") {
+      if (!maySendAgain(request.kind, outcome)) {
         signal?.throwIfAborted();
         const message = `the call may have run, so it was not repeated: ${url} (${describeError(cause)})`;
         throw new UnansweredError(message, { outcome, idempotencyKey }, { cause });
@@ -152,10 +158,11 @@ function toRefusedError(
 type AttemptContext = Omit<Connection, "token"> & {
   readonly token: string | undefined;
   readonly signal: AbortSignal;
+  readonly isFirstAtMember: boolean;
 };
 
 async function attemptCall<Result>(
-  { members, discover, send, token, signal: outer }: AttemptContext,
+  { members, discover, send, token, signal: outer, isFirstAtMember }: AttemptContext,
   { method, path, headers, body, kind, idempotencyKey }: Request,
   member: string,
   read: (response: Response, member: string) => Result | Promise<Result>,
@@ -188,7 +195,9 @@ async function attemptCall<Result>(
     }
     const problem = await readProblem(response);
     if (!isRetryable(problem)) return { kind: "refused", problem };
-    const { outcome, code, title, detail = title, leader } = problem;
+    const { code, title, detail = title, leader } = problem;
+    // A raw route or a proxy can send any status after the write has run.
+    const outcome = kind === "write" && isForeign(problem) ? "indefinite" : problem.outcome;
     const backoffMs = parseRetryAfterMs(response);
     members.markFailed(member, backoffMs);
     if (typeof leader === "string") members.markLeader(leader);
@@ -198,7 +207,9 @@ async function attemptCall<Result>(
     return { kind: "failed", outcome, cause, pauseMs, isFinal: false };
   } catch (error) {
     const relayError = error instanceof RelayError ? error : null;
-    members.markFailed(member, relayError?.backoffMs);
+    // Another relay would learn the client's address, so a relay gets a second try with a new key.
+    if (!relayError?.isKeyUnknown || !isFirstAtMember)
+      members.markFailed(member, relayError?.backoffMs);
     const isFinal = error instanceof DoNotRetryError;
     const isUnsent = isFinal || hasFailedToConnect(error);
     const outcome = isUnsent ? "definite" : (relayError?.outcome ?? "indefinite");

@@ -45,6 +45,11 @@ export type CallOptions<Body extends z.ZodType, Query extends z.ZodType> = {
    */
   readonly open?: boolean;
   /**
+   * For a raw route other than GET: running it twice does no harm, or its handler honours `Idempotency-Key`. Clients may
+   * then repeat it. Otherwise the route refuses that header, and the client library sends the call once.
+   */
+  readonly repeatable?: boolean;
+  /**
    * For a command: return its result only once no host can undo it. The value is the number of the owner's recoveries
    * to accept, usually 0. Refusals and the size of the writes are not held, so they must not depend on a secret.
    */

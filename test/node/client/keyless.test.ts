@@ -1,6 +1,8 @@
 /** Calls whose idempotency key a member would ignore. */
 import { afterEach, expect, test, vi } from "vitest";
+import { storeReads } from "../../../node/client/callKind.ts";
 import { createClient } from "../../../node/client/index.ts";
+import { paths } from "../../../node/src/http/etcd/gatewayPaths.ts";
 import { freePort } from "../../support/processes.ts";
 import { a, b, json, problem, silent, stubMembers, unreachable } from "./members.ts";
 
@@ -26,6 +28,9 @@ test.each([
   ["POST /v3/kv/put", unreachable],
   ["POST /v3/kv/txn", silent],
   ["POST /v3beta/kv/deleterange", () => Response.json({ code: 14 }, { status: 503 })],
+  ["POST /v3/orders/7/status", unreachable],
+  ["POST /v3/kv/put", () => etcdError(408, 1, "context canceled")],
+  ["POST /v3/kv/put", () => new Response("<html>", { status: 429 })],
   ["POST /v3/lease/grant", () => new Response("<html>", { status: 502 })],
   ["PUT /@cluster/shares", () => problem(504, "commit.timeout")],
 ] as const)("%s is not repeated once it may have run", async (route, respond) => {
@@ -43,6 +48,14 @@ test.each([
   ["POST /v3/kv/put", () => etcdError(503, 14, "etcdserver: no leader")],
 ] as const)("%s is repeated if it only reads, or has not run", async (route, respond) => {
   expect(await call(route, respond)).toMatchObject({ result: { done: true }, order: [a, b] });
+});
+
+test("the store serves every route that counts as its read", () => {
+  expect(Object.keys(paths)).toEqual(expect.arrayContaining([...storeReads]));
+});
+
+test("a service's command that is named like a read of the store has a key", async () => {
+  expect((await call("POST /v3.1/orders/7/status", done)).key).toEqual(expect.any(String));
 });
 
 test("etcd's 404 is a refusal, and no other member is asked", async () => {
@@ -72,20 +85,24 @@ const keyRefused = () => problem(400, "idempotency.unsupported");
 
 test.each([
   ["a result", done, { done: true }],
+  ["a bare 404", () => new Response(null, { status: 404 }), { outcome: "indefinite" }],
   [
     "an unknown outcome",
     () => problem(504, "anchor.unconfirmed"),
     { outcome: "indefinite", idempotencyKey: null },
   ],
-])("an anchored command is sent once without its key, and gives %s", async (_, respond, result) => {
-  const members = stubMembers({ [a]: [keyRefused, respond], [b]: [done] });
-  const service = createClient({ members: [a, b], fetch: members.fetch }).service();
-  expect(await service.call("POST /draw").catch((error: unknown) => error)).toMatchObject(result);
-  expect(members.asked).toMatchObject([
-    { member: a, key: expect.any(String) },
-    { member: a, key: null },
-  ]);
-});
+])(
+  "a raw or anchored route is sent once without its key, and gives %s",
+  async (_, respond, result) => {
+    const members = stubMembers({ [a]: [keyRefused, respond], [b]: [done] });
+    const service = createClient({ members: [a, b], fetch: members.fetch }).service();
+    expect(await service.call("POST /draw").catch((error: unknown) => error)).toMatchObject(result);
+    expect(members.asked).toMatchObject([
+      { member: a, key: expect.any(String) },
+      { member: a, key: null },
+    ]);
+  },
+);
 
 test("the caller's own key is never dropped, because its repetition would run again", async () => {
   const members = stubMembers({ [a]: [keyRefused, done] });

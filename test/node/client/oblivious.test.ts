@@ -86,6 +86,8 @@ test("the client fetches a restarted member's new key", async () => {
   await client.call("GET /counter");
   network.members = startMembers();
   expect(await client.call("GET /counter")).toMatchObject({ value: 0 });
+  const relayed = network.sent.filter(({ path }) => path.includes("/relay/"));
+  expect(new Set(relayed.map(({ to }) => to)).size).toBe(1);
 });
 
 /** Replaces the members' keys, as a relay's host would in order to read the calls. */
@@ -218,6 +220,21 @@ function interceptRelays(
   };
   return { asked, fetch: interceptingFetch as typeof globalThis.fetch };
 }
+
+test("a write without a key is not sent again after a relay's 400", async () => {
+  const network = createNetwork();
+  const statuses: number[] = [];
+  /** The first request only learns that the raw route takes no key. */
+  const fetch: typeof network.fetch = async (url, init) => {
+    const response = await network.fetch(url, init);
+    if (!String(url).includes("/relay/")) return response;
+    statuses.push(response.status);
+    return statuses.length === 1 ? response : new Response(null, { status: 400 });
+  };
+  const call = createObliviousClient(network, { fetch }).service().call("POST /echo");
+  await expect(call).rejects.toMatchObject({ outcome: "indefinite", idempotencyKey: null });
+  expect(statuses).toEqual([200, 200]);
+});
 
 test("a request that is too large for relays is refused without being sent", async () => {
   const network = createNetwork();

@@ -112,7 +112,7 @@ export const problems = {
   "idempotency.unsupported": {
     status: 400,
     outcome: "definite",
-    title: "The command takes no key",
+    title: "The route takes no key",
   },
   "anchor.unconfirmed": { status: 504, outcome: "indefinite", title: "Not anchored in time" },
   "commit.timeout": { status: 504, outcome: "indefinite", title: "Not committed in time" },

@@ -95,6 +95,7 @@ export const benchmark = base
   .raw(
     "POST /api/v1/benchmark/start",
     {
+      repeatable: true,
       about: `writes and reads for up to ${defaultDurationMs / 1_000} seconds, then deletes its keys; 409 while another one runs. JSON may set duration (seconds), concurrency, or type: latency (1 client), throughput (16) or stress (128)`,
     },
     async ({ read, refuse }, memberContext) => {

@@ -249,7 +249,11 @@ export const jobs = withSchedules(base)
   )
   .raw(
     envRoute,
-    { open, about: "`env` for the worker that has the job, sealed to the `publicKey` it sends" },
+    {
+      open,
+      repeatable: true,
+      about: "`env` for the worker that has the job, sealed to the `publicKey` it sends",
+    },
     serveJobEnv,
   )
   .command(

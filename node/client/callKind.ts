@@ -1,0 +1,40 @@
+/** Decides whether a call may be sent again. */
+import type { Outcome } from "./errors.ts";
+
+/** A `command` can be repeated because of its key. A `write` has no key, so it must not arrive twice. */
+export type CallKind = "read" | "command" | "write";
+
+const storePrefixes = ["/v3/", "/v3beta/", "/v3alpha/"];
+
+/** The routes of etcd's API that change nothing, without their prefix. */
+export const storeReads: readonly string[] = [
+  "kv/range",
+  "lease/timetolive",
+  "lease/leases",
+  "kv/lease/timetolive",
+  "kv/lease/leases",
+  "election/leader",
+  "cluster/member/list",
+  "maintenance/status",
+  "maintenance/hash",
+  "maintenance/hashkv",
+  "auth/status",
+  "auth/authenticate",
+  "auth/user/get",
+  "auth/user/list",
+  "auth/role/get",
+  "auth/role/list",
+];
+
+/** Only services' commands use idempotency keys. The store's routes and the node's own ignore them. */
+export function findCallKind(method: string, path: string): CallKind {
+  if (method === "GET") return "read";
+  const prefix = storePrefixes.find((each) => path.startsWith(each));
+  if (prefix === undefined) return path.startsWith("/@cluster/") ? "write" : "command";
+  return storeReads.includes(path.slice(prefix.length)) ? "read" : "write";
+}
+
+/** @param outcome `definite` if no attempt so far can have run */
+export function maySendAgain(kind: CallKind, outcome: Outcome): boolean {
+  return kind !== "write" || outcome === "definite";
+}
