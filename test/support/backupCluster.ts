@@ -82,6 +82,8 @@ export type BackupClusterOptions = ExternalAuth &
     readonly privateSigners?: readonly string[];
     /** The contract's first beginning, as hex. */
     readonly genesis?: string;
+    /** How far the cluster time advances with each entry. By default it stands still. */
+    readonly msPerEntry?: number;
   };
 
 export type BackupCluster = ReturnType<typeof createBackupCluster>;
@@ -246,7 +248,11 @@ function createMembers(options: BackupClusterOptions) {
   }
 
   function commitEntry(request: RequestOrBytes) {
-    const position = { index: log.length + 1, term: term(clock.term), timeMs: 1_000 };
+    const position = {
+      index: log.length + 1,
+      term: term(clock.term),
+      timeMs: 1_000 + log.length * (options.msPerEntry ?? 0),
+    };
     const proposed = leader.propose(request, position);
     if (proposed.payload === null) throw new CallError(proposed.fault, "refused");
     if (losesNextEntry) {

@@ -373,9 +373,7 @@ export type CallFault =
   | { readonly code: "leader.unknown" }
   /** This node does not lead, and was asked not to forward. Definite. */
   | { readonly code: "leader.elsewhere"; readonly leaderUrl: string }
-  /** Queues are full. Definite. */
-  | { readonly code: "overloaded"; readonly retryAfterMs: number }
-  /** Refused by the service. Definite: nothing was written. */
+  /** Refused by the service, or overloaded. Definite: nothing was written. */
   | CommandFault
   /** Not committed in time, but it may still be. Indefinite. */
   | { readonly code: "commit.timeout"; readonly waitedMs: number }

@@ -1,6 +1,7 @@
 /**
  * Chooses which stored response to evict (idempotency.ts): the oldest one of the service that stores the most. So one
- * service's responses do not make a smaller service execute a request twice.
+ * service's responses do not make a smaller service execute a request twice. A response whose client may still retry is
+ * never chosen, and the next largest service loses its oldest instead.
  *
  * A table has one order row for each response, oldest first, with all services mixed. Scanning the table for each eviction
  * would be too slow, so the store keeps an index: the bytes of each service, and a queue of its order rows. The bytes follow
@@ -34,14 +35,21 @@ const newest = Number.POSITIVE_INFINITY;
 /** Maximum number of rows that one search adds to the queues, which takes about 10 ms. */
 const queuedAtOnce = 5_000;
 
+type IsProtected = (orderKey: Bytes) => boolean;
+
 /** The caller must delete the response that is found, because it has left its queue. */
-export function takeNextToEvict(store: Store, table: ResponseTable, incoming?: Incoming): Search {
+export function takeNextToEvict(
+  store: Store,
+  table: ResponseTable,
+  isProtected: IsProtected,
+  incoming?: Incoming,
+): Search {
   const index = store.evictionIndexes.get(table.orderPrefix) ?? createIndex(store.system, table);
   store.evictionIndexes.set(table.orderPrefix, index);
   for (const service of listLargestFirst(index, incoming)) {
     // This is the incoming response's service, which stores nothing yet. The remaining services are smaller, so they keep theirs.
     if (!index.bytesByService.has(service)) break;
-    const search = takeOldest(store.system, table, index, service);
+    const search = takeOldest(store.system, table, index, service, isProtected);
     if (search.kind !== "none") return search;
   }
   return { kind: "none" };
@@ -58,15 +66,17 @@ function takeOldest(
   table: ResponseTable,
   index: EvictionIndex,
   service: string,
+  isProtected: IsProtected,
 ): Search {
   const queue = index.queues.get(service) ?? noChanges();
   for (let key = changeAt(queue, queue.begin); key; key = changeAt(queue, queue.begin)) {
-    forgetFirst(queue);
     const orderRow = versionAt(system, key, newest);
+    if (orderRow !== null && isProtected(key)) return { kind: "none" };
+    forgetFirst(queue);
     // The row may have been deleted since it was queued.
     if (orderRow !== null) return { kind: "found", orderRow };
   }
-  return searchUnqueued(system, table, index, service);
+  return searchUnqueued(system, table, index, service, isProtected);
 }
 
 /** Finds the service's first row that is not queued yet, and queues the other services' rows on the way. */
@@ -75,6 +85,7 @@ function searchUnqueued(
   table: ResponseTable,
   index: EvictionIndex,
   service: string,
+  isProtected: IsProtected,
 ): Search {
   let search: Search = { kind: "none" };
   let queuedCount = 0;
@@ -83,13 +94,14 @@ function searchUnqueued(
     index.unqueuedFrom = keyAfter(orderRow.key);
     const record = versionAt(system, toBytes(table.recordPrefix + orderRow.value), newest);
     const rowService = table.readService(record);
-    if (rowService === service) {
+    if (rowService === service && !isProtected(orderRow.key)) {
       search = { kind: "found", orderRow };
       return false;
     }
     const queue = index.queues.get(rowService) ?? noChanges();
     add(queue, orderRow.key);
     index.queues.set(rowService, queue);
+    if (rowService === service) return false;
     queuedCount += 1;
     if (queuedCount < queuedAtOnce) return true;
     search = { kind: "unfinished" };

@@ -20,13 +20,14 @@ export function measureShares(store: Store, quota: Quota): Shares {
 }
 
 export const trimOutcomesService = "trim-idempotency-keys";
+/** The result of that command if the remaining surplus is too young. */
+export const trimWaits = "waits";
 export const reviewChargesService = "review-charges";
 
 /** Clients cannot request these commands. */
 export const shareHandlers: Handlers = {
   [trimOutcomesService](transaction) {
-    trimOutcomes(transaction);
-    return { kind: "applied", result: "" };
+    return { kind: "applied", result: trimOutcomes(transaction) ? "" : trimWaits };
   },
   [reviewChargesService](transaction, command) {
     const review = JSON.parse(command) as ChargeReview;
