@@ -1,4 +1,4 @@
-/** Decides whether a call may be sent again. */
+/** Decides whether a call may be sent again, for the library and for the commands. */
 import type { Outcome } from "./errors.ts";
 
 /** A `command` can be repeated because of its key. A `write` has no key, so it must not arrive twice. */
@@ -27,11 +27,24 @@ export const storeReads: readonly string[] = [
 ];
 
 /** Only services' commands use idempotency keys. The store's routes and the node's own ignore them. */
-export function findCallKind(method: string, path: string): CallKind {
+export function findCallKind(method: string, path: string, body: unknown): CallKind {
   if (method === "GET") return "read";
   const prefix = storePrefixes.find((each) => path.startsWith(each));
   if (prefix === undefined) return path.startsWith("/@cluster/") ? "write" : "command";
-  return storeReads.includes(path.slice(prefix.length)) ? "read" : "write";
+  const route = path.slice(prefix.length);
+  const isRead = route === "kv/txn" ? hasOnlyRanges(body) : storeReads.includes(route);
+  return isRead ? "read" : "write";
+}
+
+/** A field that is not known here may be another spelling of a write. */
+function hasOnlyRanges(transaction: unknown): boolean {
+  const { compare: _, success = [], failure = [], ...unknownFields } = Object(transaction);
+  const operations = [success, failure].flat();
+  return (
+    Object.keys(unknownFields).length === 0 &&
+    operations.length > 0 &&
+    operations.every((operation) => Object.keys(Object(operation)).join() === "request_range")
+  );
 }
 
 /** @param outcome `definite` if no attempt so far can have run */

@@ -80,7 +80,7 @@ export function createMembers(
   };
 }
 
-function parseBaseUrl(text: string): string {
+export function parseBaseUrl(text: string): string {
   const url = URL.canParse(text) ? new URL(text) : null;
   if (url !== null && /^https?:$/.test(url.protocol)) return url.href.replace(/\/+$/, "");
   throw new TypeError(`members: expected http URLs, got ${JSON.stringify(text)}`);

@@ -44,7 +44,7 @@ export function buildRequest(route: string, input: CallInput): Request {
     value === undefined ? [] : [[name, String(value)]],
   );
   const search = query.length === 0 ? "" : `?${new URLSearchParams(Object.fromEntries(query))}`;
-  const kind = findCallKind(method, filledPath);
+  const kind = findCallKind(method, filledPath, input.body);
   return {
     method,
     path: `${filledPath}${search}`,

@@ -1,11 +1,11 @@
 /** Calls a cluster through any of its members, to use its services or to transfer files. */
 
-import { DoNotRetryError } from "../../node/client/errors.ts";
+import { DoNotRetryError, UnansweredError } from "../../node/client/errors.ts";
 import { type Cluster, createClient } from "../../node/client/index.ts";
 import { isRetryable, readProblem } from "../../node/client/problem.ts";
 import { printable } from "../../node/src/runtime/lib/printable.ts";
 import { describeError, isUnknownAuthority } from "../lib/failure.ts";
-import { type Failover, MemberError, NoMemberError } from "./failover.ts";
+import { type Failover, MemberError } from "./failover.ts";
 import { isIdentified, requireMember } from "./identify.ts";
 import { explainProxyStatus, refusalStatuses } from "./proxyStatus.ts";
 import { memberUrl, NotMemberError } from "./request.ts";
@@ -125,7 +125,7 @@ export async function transferBytes(
   return failover
     .send(transfer, { waitMs: transferWaitMsMax, signal: callerSignal })
     .catch((cause: unknown) => {
-      if (!(cause instanceof NoMemberError)) throw cause;
+      if (!(cause instanceof UnansweredError)) throw cause;
       throw new Error(`${method} ${pathname}: ${cause.message}`, { cause });
     });
 }

@@ -2,12 +2,13 @@
  * Sends a request to one member after another until a member serves it. It handles the requests that the client library
  * does not send: file transfers, etcd's API, and forwarded requests.
  *
- * Safety assumes that a request that throws MemberError can be retried, because it only reads, has an idempotency key,
- * or was not sent.
+ * The library decides whether a request may be sent again, and keeps the list of members.
  */
 import { setTimeout as pause } from "node:timers/promises";
+import { type CallKind, maySendAgain } from "../../node/client/callKind.ts";
 import { createDiscovery } from "../../node/client/discovery.ts";
-import { createMembers } from "../../node/client/members.ts";
+import { hasFailedToConnect, type Outcome, UnansweredError } from "../../node/client/errors.ts";
+import { createMembers, parseBaseUrl } from "../../node/client/members.ts";
 import { type HealthWatch, watchHealth } from "./health.ts";
 import { defaultTransport } from "./transport.ts";
 
@@ -23,16 +24,6 @@ export class MemberError extends Error {
   }
 }
 
-/** The member failed, and may have executed a write that cannot be repeated. The next request goes to another member. */
-export class UnknownOutcomeError extends Error {
-  override readonly name = "UnknownOutcomeError";
-}
-
-/** No member served the request. The message lists each member's reason. */
-export class NoMemberError extends Error {
-  override readonly name = "NoMemberError";
-}
-
 export type Failover = {
   /**
    * Monitors a member's health, for a stream that outlasts its request. If the member becomes unhealthy, later requests
@@ -42,7 +33,7 @@ export type Failover = {
   /**
    * @param request sends the request to one member. Its signal aborts if that member becomes unhealthy, or if the
    * caller's signal aborts.
-   * @throws NoMemberError; any error of `request` except MemberError; the abort reason of the caller's signal
+   * @throws UnansweredError with each member's reason; any error of `request` except MemberError; the abort reason of the caller's signal
    */
   send<Result>(
     request: (member: string, signal: AbortSignal) => Promise<Result>,
@@ -51,6 +42,8 @@ export type Failover = {
 };
 
 export type SendOptions = {
+  /** The default is `read`. */
+  readonly kind?: CallKind;
   /** How long to keep retrying the members while a failure is temporary. By default each member is tried once. */
   readonly waitMs?: number;
   readonly signal?: AbortSignal | undefined;
@@ -71,20 +64,18 @@ export function createFailover(
   members: readonly string[],
   { discovers = false }: FailoverOptions = {},
 ): Failover {
-  let order = members;
-  const discover = discovers ? createMemberDiscovery(members, setDiscovered) : null;
-
-  function setDiscovered(discovered: readonly string[]): void {
-    const known = [...members, ...discovered];
-    order = [...new Set([...order.filter((member) => known.includes(member)), ...known])];
-  }
-
-  function moveToEnd(member: string): void {
-    order = [...order.filter((other) => other !== member), member];
-  }
+  const nowMs = () => performance.now();
+  const known = createMembers(members, nowMs);
+  const discover = discovers
+    ? createDiscovery({ members: known, fetch: defaultTransport.fetch }, nowMs)
+    : null;
+  /** Callers look a member up by the URL that they gave, for example to find its pin. */
+  const givenUrls = new Map(members.map((url) => [parseBaseUrl(url), url]));
+  const listMembers = () => known.all().map((url) => givenUrls.get(url) ?? url);
+  const moveToEnd = (member: string) => known.markFailed(parseBaseUrl(member));
 
   function watch(member: string): HealthWatch {
-    const health = watchHealth(member, order);
+    const health = watchHealth(member, listMembers());
     health.signal.addEventListener("abort", () => moveToEnd(member));
     return health;
   }
@@ -95,7 +86,7 @@ export function createFailover(
     callerSignal: AbortSignal | undefined,
   ): Promise<Result | MemberError> {
     callerSignal?.throwIfAborted();
-    discover?.(member);
+    discover?.(parseBaseUrl(member));
     const { signal, stop } = watch(member);
     try {
       return await request(
@@ -104,57 +95,46 @@ export function createFailover(
       );
     } catch (error) {
       callerSignal?.throwIfAborted();
-      if (error instanceof MemberError || error instanceof UnknownOutcomeError) moveToEnd(member);
-      if (error instanceof MemberError) return error;
-      throw error;
+      if (!(error instanceof MemberError)) throw error;
+      moveToEnd(member);
+      return error;
     } finally {
       stop();
     }
   }
 
   // Asked at once, because the first request may come when the given members are gone.
-  if (members[0] !== undefined) discover?.(members[0]);
+  if (members[0] !== undefined) discover?.(parseBaseUrl(members[0]));
   return {
     watch,
-    async send(request, { waitMs = 0, signal } = {}) {
+    async send(request, { kind = "read", waitMs = 0, signal } = {}) {
+      let outcome: Outcome = "definite";
       const endMs = performance.now() + waitMs;
       for (;;) {
         const failures: MemberError[] = [];
         let isWorthWaiting = false;
-        for (const member of order) {
+        for (const member of listMembers()) {
           const result = await sendTo(member, request, signal);
           if (!(result instanceof MemberError)) return result;
+          if (kind !== "read" && !hasFailedToConnect(result)) outcome = "indefinite";
+          if (!maySendAgain(kind, outcome)) throw toUnansweredError([result], outcome);
           failures.push(result);
           // A discovered member may never be reachable from here, for example behind `connect`.
           isWorthWaiting ||= result.isTemporary && members.includes(member);
         }
-        if (performance.now() >= endMs || !isWorthWaiting) {
-          const reasons = new Set(failures.map(({ message }) => message));
-          throw new NoMemberError([...reasons].join("; "), { cause: failures.at(-1) });
-        }
+        if (performance.now() >= endMs || !isWorthWaiting)
+          throw toUnansweredError(failures, outcome);
         await pause(retryDelayMs, undefined, { signal });
       }
     },
   };
 }
 
-/**
- * @param onDiscovered receives the listed members that are not among the given ones
- * @returns a function that fetches a member's list in the background, unless the list is recent
- */
-function createMemberDiscovery(
-  given: readonly string[],
-  onDiscovered: (members: readonly string[]) => void,
-): (member: string) => void {
-  const nowMs = () => performance.now();
-  // It drops the URLs that must not be used, such as plain HTTP beside TLS.
-  const known = createMembers(given, nowMs);
-  const normalized = known.all();
-  function setDiscovered(urls: readonly string[]): void {
-    known.setDiscovered(urls);
-    onDiscovered(known.all().filter((url) => !normalized.includes(url)));
-  }
-  const members = { ...known, setDiscovered };
-  const discover = createDiscovery({ members, fetch: defaultTransport.fetch }, nowMs);
-  return (member) => discover(member.replace(/\/+$/, ""));
+function toUnansweredError(failures: readonly MemberError[], outcome: Outcome): UnansweredError {
+  const reasons = [...new Set(failures.map(({ message }) => message))].join("; ");
+  return new UnansweredError(
+    reasons,
+    { outcome, idempotencyKey: null },
+    { cause: failures.at(-1) },
+  );
 }

@@ -7,7 +7,7 @@ const electionMsMax = 30_000;
 
 /**
  * @param signIn runs the whole exchange with one member, using `postPinned`
- * @throws NoMemberError; the first refusal
+ * @throws UnansweredError; the first refusal
  */
 export function signInAtAnyMember<Result>(
   members: readonly string[],

@@ -1,9 +1,9 @@
 /** Writes a backup to a new file, or checks a backup. */
 
+import { UnansweredError } from "../../../node/client/errors.ts";
 import { isComplete } from "../../../node/src/runtime/backup/format.ts";
 import { codes } from "../../../node/src/stateMachine/etcd/errors.ts";
 import { hasCondition } from "../../clusterAccess/conditions.ts";
-import { NoMemberError } from "../../clusterAccess/failover.ts";
 import { columns } from "../../lib/columns.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
@@ -51,7 +51,7 @@ export async function main(args: readonly string[]): Promise<Result> {
 function mayLackQuorum(error: unknown): boolean {
   if (!(error instanceof Error) || hasCondition(error, "restoring")) return false;
   if (error instanceof RefusalError) return error.problemCode === codes.unavailable;
-  return error instanceof NoMemberError || mayLackQuorum(error.cause);
+  return error instanceof UnansweredError || mayLackQuorum(error.cause);
 }
 
 /** Signing in needs a leader, so the password goes with the request. */

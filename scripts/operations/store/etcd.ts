@@ -1,19 +1,19 @@
 /** Sends requests to the members of a cluster, or of any etcd, over its JSON API. */
 
 import { createSecureContext } from "node:tls";
+import { type CallKind, findCallKind } from "../../../node/client/callKind.ts";
 import { readResponseBody } from "../../../node/src/lib/httpResponse.ts";
 import { decodeCertificates, decodePrivateKey } from "../../../node/src/lib/pem.ts";
 import { parseFile } from "../../../node/src/lib/textFile.ts";
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
 import { type Condition, readCondition } from "../../clusterAccess/conditions.ts";
-import { createFailover, MemberError, UnknownOutcomeError } from "../../clusterAccess/failover.ts";
+import { createFailover, MemberError } from "../../clusterAccess/failover.ts";
 import { explainProxyStatus } from "../../clusterAccess/proxyStatus.ts";
 import { memberUrl, unavailableStatuses } from "../../clusterAccess/request.ts";
 import { pinAdvice } from "../../clusterAccess/tls.ts";
 import {
   createTransport,
   defaultTransport,
-  isConnectionRefused,
   type Transport,
 } from "../../clusterAccess/transport.ts";
 import { UsageError } from "../../lib/command.ts";
@@ -42,7 +42,7 @@ export type Etcd = {
   /**
    * Calls etcd's JSON API. If a member fails, a read is retried at another member, but a write is not.
    *
-   * @throws Error with the server's message; UnknownOutcomeError for a write whose member failed
+   * @throws Error with the server's message; UnansweredError, which is indefinite if a write may have run
    */
   request(path: string, body: object): Promise<Readonly<Record<string, unknown>>>;
   /**
@@ -82,8 +82,7 @@ type Call = {
   /** Reads a successful response, which may take any time while bytes arrive. Its result becomes the field `result`. */
   readonly read?: (body: AsyncIterable<Uint8Array>, url: string) => Promise<unknown>;
   readonly headers?: Readonly<Record<string, string>>;
-  /** Whether it does no harm if it is executed twice. */
-  readonly isRepeatable: boolean;
+  readonly kind: CallKind;
 };
 type Failure = { readonly cause?: unknown; readonly isTemporary: boolean };
 
@@ -115,10 +114,7 @@ export async function openEtcd(access: Access): Promise<Etcd> {
   async function sendTo(url: string, call: Call, signal: AbortSignal): Promise<HttpResponse> {
     function fail(message: string, { cause, isTemporary }: Failure): never {
       if (!hasServed && transports.size === 1) throw new Error(message, { cause });
-      if (call.isRepeatable || isConnectionRefused(cause)) {
-        throw new MemberError(message, { cause, isTemporary });
-      }
-      throw new UnknownOutcomeError(message, { cause });
+      throw new MemberError(message, { cause, isTemporary });
     }
 
     const transport = transports.get(url) ?? defaultTransport;
@@ -143,13 +139,16 @@ export async function openEtcd(access: Access): Promise<Etcd> {
   }
 
   function send(call: Call): Promise<HttpResponse> {
-    return failover.send((url, signal) => sendTo(url, call, signal), { waitMs: electionMsMax });
+    return failover.send((url, signal) => sendTo(url, call, signal), {
+      kind: call.kind,
+      waitMs: electionMsMax,
+    });
   }
 
   async function signIn(): Promise<void> {
     if (user === null) return;
     token = "";
-    const response = await send({ path: "/v3/auth/authenticate", body: user, isRepeatable: true });
+    const response = await send({ path: "/v3/auth/authenticate", body: user, kind: "read" });
     ({ token } = requireSuccess(response) as { readonly token: string });
   }
 
@@ -164,19 +163,23 @@ export async function openEtcd(access: Access): Promise<Etcd> {
   await signIn();
   return {
     request: (path, body) =>
-      sendAuthenticated({ path: `/v3/${path}`, body, isRepeatable: isRead(path, body) }),
+      sendAuthenticated({
+        path: `/v3/${path}`,
+        body,
+        kind: findCallKind("POST", `/v3/${path}`, body),
+      }),
     async increment(by, key) {
       const headers = key === null ? {} : { "idempotency-key": key };
       await sendAuthenticated({
         path: "/increment",
         body: { by },
         headers,
-        isRepeatable: key !== null,
+        kind: key === null ? "write" : "command",
       });
     },
-    call: (path, options) => sendAuthenticated({ ...options, path, isRepeatable: true }),
+    call: (path, options) => sendAuthenticated({ ...options, path, kind: "command" }),
     async stream(path, read, body = {}) {
-      const { result } = await sendAuthenticated({ path, body, read, isRepeatable: true });
+      const { result } = await sendAuthenticated({ path, body, read, kind: "read" });
       return result as Awaited<ReturnType<typeof read>>;
     },
     close() {
@@ -255,12 +258,6 @@ async function post(
   } finally {
     clearTimeout(timer);
   }
-}
-
-function isRead(path: string, body: object): boolean {
-  if (path !== "kv/txn") return path === "kv/range";
-  const { success = [], failure = [] } = body as Partial<Record<string, readonly object[]>>;
-  return [...success, ...failure].every((operation) => "request_range" in operation);
 }
 
 function isDisconnection(error: unknown): boolean {

@@ -2,8 +2,9 @@
  * Restores saved keys. A key that has the saved value already is skipped, so an interrupted restore can simply be
  * repeated.
  */
+
+import { UnansweredError } from "../../../node/client/errors.ts";
 import { hasCondition } from "../../clusterAccess/conditions.ts";
-import { UnknownOutcomeError } from "../../clusterAccess/failover.ts";
 import type { Etcd } from "./etcd.ts";
 import type { SavedKey, SavedKeys } from "./file.ts";
 
@@ -120,7 +121,8 @@ async function putBatch(
       if (succeeded === true) return { put: toWrite.length, kept };
     } catch (error) {
       failures += 1;
-      if (!(error instanceof UnknownOutcomeError) || failures > failuresMax) throw error;
+      const mayHaveRun = error instanceof UnansweredError && error.outcome === "indefinite";
+      if (!mayHaveRun || failures > failuresMax) throw error;
       unconfirmed = toWrite.length;
     }
   }

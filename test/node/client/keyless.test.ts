@@ -1,6 +1,6 @@
 /** Calls whose idempotency key a member would ignore. */
 import { afterEach, expect, test, vi } from "vitest";
-import { storeReads } from "../../../node/client/callKind.ts";
+import { findCallKind, storeReads } from "../../../node/client/callKind.ts";
 import { createClient } from "../../../node/client/index.ts";
 import { paths } from "../../../node/src/http/etcd/gatewayPaths.ts";
 import { freePort } from "../../support/processes.ts";
@@ -48,6 +48,15 @@ test.each([
   ["POST /v3/kv/put", () => etcdError(503, 14, "etcdserver: no leader")],
 ] as const)("%s is repeated if it only reads, or has not run", async (route, respond) => {
   expect(await call(route, respond)).toMatchObject({ result: { done: true }, order: [a, b] });
+});
+
+test.each([
+  [{ compare: [{}], success: [{ request_range: {} }], failure: [{ request_range: {} }] }, "read"],
+  [{ success: [{ request_range: {} }], failure: [{ request_put: {} }] }, "write"],
+  [{ success: [{ request_range: {}, request_put: {} }] }, "write"],
+  [{ success: [{ request_range: {} }], Failure: [{ request_put: {} }] }, "write"],
+])("the transaction %j is a %s", (body, kind) => {
+  expect(findCallKind("POST", "/v3/kv/txn", body)).toBe(kind);
 });
 
 test("the store serves every route that counts as its read", () => {

@@ -1,11 +1,6 @@
 /** Commands prefer healthy members, and move on when one fails. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import {
-  createFailover,
-  MemberError,
-  NoMemberError,
-  UnknownOutcomeError,
-} from "../../../scripts/clusterAccess/failover.ts";
+import { createFailover, MemberError } from "../../../scripts/clusterAccess/failover.ts";
 import { checkHealth, orderByHealth } from "../../../scripts/clusterAccess/health.ts";
 import { serveHttp } from "../../support/servers.ts";
 
@@ -57,12 +52,17 @@ test("a single member is not checked", async () => {
 function failing(errors: Readonly<Record<string, Error[]>>) {
   const asked: string[] = [];
   async function request(member: string): Promise<string> {
-    asked.push(member);
-    const error = errors[member]?.shift();
+    const name = member.slice("http://".length, -1);
+    asked.push(name);
+    const error = errors[name]?.shift();
     if (error !== undefined) throw error;
-    return member;
+    return name;
   }
-  return { asked, request, failover: createFailover(Object.keys(errors)) };
+  return {
+    asked,
+    request,
+    failover: createFailover(Object.keys(errors).map((name) => `http://${name}/`)),
+  };
 }
 
 const failure = (reason: string, isTemporary = false) => new MemberError(reason, { isTemporary });
@@ -74,10 +74,20 @@ test("a member that failed is tried last for later requests", async () => {
 });
 
 test("a write with an unknown outcome is not repeated, and the next request goes elsewhere", async () => {
-  const { asked, request, failover } = failing({ a: [new UnknownOutcomeError("lost")], b: [] });
-  await expect(failover.send(request)).rejects.toThrow(UnknownOutcomeError);
+  const { asked, request, failover } = failing({ a: [failure("lost")], b: [] });
+  await expect(failover.send(request, { kind: "write" })).rejects.toMatchObject({
+    name: "UnansweredError",
+    outcome: "indefinite",
+  });
   expect(asked).toEqual(["a"]);
   expect(await failover.send(request)).toBe("b");
+});
+
+test("a write moves on from a member that refuses the connection", async () => {
+  const cause = Object.assign(new Error("refused"), { code: "ECONNREFUSED" });
+  const refusal = new MemberError("down", { cause, isTemporary: false });
+  const { request, failover } = failing({ a: [refusal], b: [] });
+  expect(await failover.send(request, { kind: "write" })).toBe("b");
 });
 
 test("failover waits and retries only after a temporary failure", async () => {
@@ -85,9 +95,11 @@ test("failover waits and retries only after a temporary failure", async () => {
   const electing = failing({ a: [failure("down"), failure("down")], b: [failure("later", true)] });
   expect(await electing.failover.send(electing.request, { waitMs })).toBe("b");
   const down = failing({ a: [failure("a is down")], b: [failure("b is down")] });
-  await expect(down.failover.send(down.request, { waitMs })).rejects.toThrow(
-    new NoMemberError("a is down; b is down", { cause: failure("b is down") }),
-  );
+  await expect(down.failover.send(down.request, { waitMs })).rejects.toMatchObject({
+    message: "a is down; b is down",
+    outcome: "definite",
+    cause: failure("b is down"),
+  });
 });
 
 test("a request without a timeout fails over from a paused member", async () => {
