@@ -95,7 +95,7 @@ test("services' keys are skipped unless requested, and both commands report that
         "To save them, run this again with another file and:",
       "  --prefix dstack-cluster/counter  1 key",
       "  --prefix dstack-cluster/desks/   2 keys",
-      "Keys that only their service writes, such as those of jobs and events, can be saved, but not restored.",
+      "A cluster that has run a service restores only those of its tables that are declared with `guarded: false`.",
     ].join("\n"),
   });
   expect(await one.store("save", join(directory, "d.jsonl"), "--prefix", "dstack")).toMatchObject({
