@@ -12,6 +12,7 @@ import {
   type Bytes,
   hasPrefix,
   type Interval,
+  intersect,
   prefixInterval,
   singleKey,
   toBytes,
@@ -25,6 +26,7 @@ import {
   encodeAwaitedRecovery,
   type KnownRecovery,
 } from "../backup/recovery.ts";
+import { type Claim, listClaims, protectionKey } from "../owners/protectionRecord.ts";
 import { appIdLength, isAnyVersionUser, toAnyVersionUser } from "./anyVersion.ts";
 import { EtcdError, type EtcdErrorName } from "./errors.ts";
 import { ownApp, ownAppPrefix, privateRole } from "./reservedNames.ts";
@@ -339,8 +341,9 @@ function resolveGrantedRights(lookup: Lookup, caller: string | null): Rights {
     if (stored !== null) parts.push(parseRoleIntervals(stored));
   }
   const granted = joinIntervals(parts);
+  const claims = readClaims(lookup);
   const require = (intervals: readonly Interval[]) => (interval: Interval) => {
-    if (!covers(intervals, interval) || coversGuardedKeys(lookup, interval))
+    if (!covers(intervals, interval) || coversGuardedKeys(lookup, claims, interval))
       deny(lookup, caller, "permissionDenied");
   };
   return {
@@ -357,8 +360,18 @@ function resolveGrantedRights(lookup: Lookup, caller: string | null): Rights {
   };
 }
 
+/** The record is too long for `memoize`, and seldom changes. */
+let lastClaims: { stored: Bytes | null; claims: readonly Claim[] } = { stored: null, claims: [] };
+
+function readClaims(lookup: Lookup): readonly Claim[] {
+  const stored = lookup(protectionKey);
+  if (stored !== lastClaims.stored) lastClaims = { stored, claims: listClaims(stored) };
+  return lastClaims.claims;
+}
+
 /** Every key under the services' prefix counts as guarded, so a member that lacks a service does not show its rows. */
-function coversGuardedKeys(lookup: Lookup, interval: Interval): boolean {
+function coversGuardedKeys(lookup: Lookup, claims: readonly Claim[], interval: Interval): boolean {
+  if (claims.some(({ keys }) => intersect(keys, interval) !== null)) return true;
   const named = findInternalIntervals(interval);
   if (named.length === 0) return false;
   const unguarded = parseJson(lookup(unguardedKey) ?? "[]") as readonly Interval[];

@@ -118,3 +118,17 @@ test.each(["dstack-cluster/club", "dstack-cluster/", "d"])(
     );
   },
 );
+
+test("only root reads a guarded table whose key is among a user's own keys", async () => {
+  const club = await serveClub("shop/");
+  const { root, anna } = club;
+  await root("PUT /club/debts/ada");
+  for (const prefix of ["shop/debts/ada", "shop/"]) {
+    const { body } = await anna("POST /v3/kv/range", toRange(prefix));
+    expect(body).toMatchObject({ message: "etcdserver: permission denied" });
+  }
+  expect((await anna("GET /proof?key=shop/debts/ada")).status).toBe(403);
+  expect(await readEvidence(club, anna)).not.toContain("debts/ada");
+  expect((await anna("POST /v3/kv/put", toPut("shop/own"))).status).toBe(200);
+  expect((await root("POST /v3/kv/range", toRange("shop/"))).body).toMatchObject({ count: "2" });
+});
