@@ -24,7 +24,10 @@ export const keyPattern = new RegExp(`${namedKey.source}|${longKey.source}`, "g"
 const loginPattern = /\/\/[^/]*@/;
 const passwordPattern = /\/\/[^/@]*:[^/@$]+@|[?&]\w*password=[^$&]/;
 /** A shorter value may be a switch, as in ALLOW_EMPTY_PASSWORD=yes. A path names the file with the secret. */
-const secretVariable = /^(\w*(?:PASSWORD|SECRET|API_KEY|PRIVATE_KEY|RPC_KEYS))=[^$/][^$]{7,}$/;
+const secretVariable =
+  /^(\w*(?:PASSWORD|SECRET|RPC_KEYS|(?:API|PRIVATE|SECRET|SECRET_ACCESS)_KEY|(?:API|AUTH|ACCESS|TUNNEL)_TOKEN))=[^$/][^$]{7,}$/;
+/** The value of `--rpc`, or of a variable such as ETH_RPC_URL, in a service's JSON. */
+const rpcList = /(?:--rpc|RPC_URLS?)(?:=| |"[,:]")([^\s"]+)/g;
 
 const rpcRemedy = "write {key} in place of an API key, and put the key in RPC_KEYS";
 const remedies: Readonly<Record<string, string>> = {
@@ -77,9 +80,7 @@ function listSecretParts(service: Fields): readonly string[] {
   const text = JSON.stringify(service);
   const urls: readonly string[] = text.match(/\w+:\/\/[^\s"',\\]+/g) ?? [];
   // In other URLs, a long word is more often a name, a hash or an address than a key.
-  const rpcUrls = [...text.matchAll(/--rpc(?:=| |",")([^\s"]+)/g)].flatMap(([, list = ""]) =>
-    list.split(","),
-  );
+  const rpcUrls = [...text.matchAll(rpcList)].flatMap(([, list = ""]) => list.split(","));
   const { environment = [] } = service;
   const variables = Array.isArray(environment)
     ? environment

@@ -70,6 +70,12 @@ test.each([
 test.each([
   ["environment: { POSTGRES_PASSWORD: open-sesame }", "POSTGRES_PASSWORD of db"],
   ["environment: [RPC_KEYS=open-sesame]", "RPC_KEYS of db"],
+  ["environment: [CLOUDFLARE_API_TOKEN=open-sesame]", "CLOUDFLARE_API_TOKEN of db"],
+  ["environment: [AWS_SECRET_ACCESS_KEY=open-sesame]", "AWS_SECRET_ACCESS_KEY of db"],
+  ["environment: [SECRET_KEY=open-sesame]", "SECRET_KEY of db"],
+  [`environment: { ETH_RPC_URL: "${a}/${key}" }`, "a URL of db"],
+  [`environment: ["RPC_URLS=${a}/{key},${b}/${key}"]`, "a URL of db"],
+  [`environment: ["RPC_URLS=${a}/{key}", PAYMENT_TOKEN=0x${"12".repeat(20)}]`, null],
   ["command: ['postgres://me:sesame@db/x']", "a URL of db"],
   ["environment: [ALLOW_EMPTY_PASSWORD=yes, A_SECRET=/run/secrets/a]", null],
 ])("--with and %s: the refusal names %s", async (field, place) => {
