@@ -183,7 +183,7 @@ async function adaptOptions(
     values: {
       // Members see a grant soon, and together stay within the providers' plans.
       CHAIN_POLL_MS: `${1_000 * (options.members ?? defaultMemberCount)}`,
-      // Gas is cheap on Base, which turns anchors on, but not on anvil.
+      // Gas is cheap on Base, which makes anchors hourly, but not on anvil.
       ANCHOR_EVERY_MS: "3600000",
       ...(await choosePublicRoutes({ ...options, ...releases })),
       ...Object.fromEntries(Object.entries(options.values).filter(([name]) => !isUnusable(name))),

@@ -22,8 +22,10 @@ export type Defaults = {
   readonly secrets: Readonly<Record<string, string>>;
 };
 
-const anchorEveryMs = 3_600_000;
-/** Gas counts as cheap if a month of hourly anchors costs no more than this. */
+const hourMs = 3_600_000;
+/** The longest interval that ANCHOR_EVERY_MS accepts. */
+const anchorEveryHoursMax = 720;
+/** For a month. Anchors are hourly, or as much rarer as this budget requires. */
 const anchorCostMax = Value.fromEther("0.01");
 /** For a CVM with 4 GB. */
 const memoryLimit = "3584MiB";
@@ -97,9 +99,12 @@ export async function chooseDefaults(
     }
     Object.assign(values, { BACKUP_RECIPIENTS: recipients.join() });
   }
-  const monthlyCost =
-    30n * (estimateDailyCost(anchorEveryMs, prices) - estimateDailyCost(null, prices));
-  const anchors = monthlyCost <= anchorCostMax ? { ANCHOR_EVERY_MS: `${anchorEveryMs}` } : {};
+  const monthlyCost = 30n * (estimateDailyCost(hourMs, prices) - estimateDailyCost(null, prices));
+  // Powers of two, so that a small change of the price rarely changes the compose hash.
+  const hours = 2 ** Math.ceil(Math.log2(Number(monthlyCost) / Number(anchorCostMax)));
+  const anchors = {
+    ANCHOR_EVERY_MS: `${Math.min(Math.max(hours, 1), anchorEveryHoursMax) * hourMs}`,
+  };
   return { values: { NODE_MEMORY_LIMIT: memoryLimit, ...anchors, ...values }, secrets };
 }
 

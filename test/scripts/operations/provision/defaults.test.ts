@@ -38,14 +38,16 @@ test.each([
   },
 );
 
-test("anchors are on only where gas is cheap", async () => {
+test.each([
+  { price: 0n, hours: 1 },
+  { price: gwei / 100n, hours: 1 },
+  { price: gwei, hours: 8 },
+  { price: 1_000n * gwei, hours: 720 },
+])("at $price wei per gas, anchors are $hours hours apart", async ({ price, hours }) => {
   const given = { ROOT_PASSWORD: "none", BACKUP_RECIPIENTS: "" };
-  expect(await chooseDefaults(temporaryFolder(), given, atPrice(gwei / 100n))).toMatchObject({
-    values: { ANCHOR_EVERY_MS: "3600000" },
+  expect(await chooseDefaults(temporaryFolder(), given, atPrice(price))).toMatchObject({
+    values: { ANCHOR_EVERY_MS: String(hours * 3_600_000) },
   });
-  expect((await chooseDefaults(temporaryFolder(), given, atPrice(gwei))).values).not.toHaveProperty(
-    "ANCHOR_EVERY_MS",
-  );
 });
 
 test("secrets that a stopped run has stored are used again", async () => {
