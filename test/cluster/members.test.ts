@@ -171,10 +171,19 @@ describe("with the default settings", () => {
     const cluster = getCluster();
     const [first = 0, second = 0, revoked = 0] = cluster.positions();
     const { value } = await counterAt(getUrl(cluster, first));
+    const rpc = createRpcEndpoint(cluster.rpcUrl, 0, patienceMs);
+    const reader = membershipReader(rpc, cluster.deployment.contract);
+    const [owner, { members }] = [await reader.owner(), await reader.membership()];
+    const { wallet } = members.find(({ endpoint }) => endpoint === getUrl(cluster, revoked)) ?? {};
+    const readEther = async (account = "") =>
+      Number(await rpc.call("eth_getBalance", [account, "latest"])) / 1e18;
+    const total = (await readEther(owner)) + (await readEther(wallet));
     await revokeToken(cluster, revoked);
     await expect
       .poll(async () => (await statusAt(getUrl(cluster, first))).members, patience)
       .toBe(2);
+    // The owner holds the token, and gets the member's ether.
+    await expect.poll(() => readEther(owner), patience).toBeCloseTo(total, 1);
     const load = startLoad(getUrls(cluster), 1);
     await waitForAcks(load, 1);
     const { acknowledged } = await load.stop();

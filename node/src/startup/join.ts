@@ -30,6 +30,7 @@ import { connectServices, createMember } from "./member.ts";
 import type { NodeContext } from "./nodeContext.ts";
 import { connectToPeers, monitorEndpoints } from "./peers.ts";
 import { slowDownRestartLoop } from "./restartLoop.ts";
+import { returnEther } from "./returnEther.ts";
 import { openSecrets } from "./secrets.ts";
 import { exitBadConfiguration, haltStart } from "./startFailure.ts";
 import { trackKnowledge } from "./storedView.ts";
@@ -105,6 +106,7 @@ export async function join(
   nodeState.member = member;
   nodeState.parts = { services, attestation, watch, elections, getDiskSpace, admitAnchoredCall };
   monitorClock(context, chain, member);
+  returnEther(context, enclave, chain, member).catch((error: unknown) => haltStart(context, error));
 
   async function registerBoot(): Promise<void> {
     // A member that was removed while it ran registers again only after a restart.

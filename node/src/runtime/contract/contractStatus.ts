@@ -33,6 +33,7 @@ export type Removal = {
   /** The mandate in which this member was first missing from the contract. */
   readonly mandate: Mandate;
   readonly formerRole: "member" | "pending";
+  readonly tokenId: bigint;
   /** Whether the wallet is revoked, so that it cannot register again. */
   readonly revoked: boolean;
 };
@@ -78,6 +79,7 @@ function detectRemoval(
   return {
     mandate: currentView.view.mandate,
     formerRole: listing.formerRole,
+    tokenId: listing.record.tokenId,
     revoked: listing.record.revoked,
   };
 }
