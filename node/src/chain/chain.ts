@@ -41,6 +41,7 @@ import { readWithQuorum } from "./endpoints/quorumRead.ts";
 import { withLagRetries, withRateLimitRetries } from "./endpoints/retries.ts";
 import { classifyError, createRpcEndpoint, type Endpoint } from "./endpoints/rpc.ts";
 import { withSharedBlockReads } from "./endpoints/sharedBlockReads.ts";
+import { readSettledAnchorIndex } from "./finality.ts";
 import { withFailurePauses } from "./wallet/failingCalls.ts";
 import { createFeeEstimator } from "./wallet/fees.ts";
 import { type Funds, watchFunds } from "./wallet/funds.ts";
@@ -135,11 +136,7 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
   );
   // For quorum reads. Where one response is enough, the next endpoint is called instead of waiting for a busy one.
   const endpoints = plainEndpoints.map(withRateLimitRetries).map(withCombinedViews);
-  const readers = new Map(
-    endpoints.map(
-      (endpoint) => [endpoint, createContractReader(endpoint, contract, digest)] as const,
-    ),
-  );
+  const getReader = createReaders(endpoints, contract, digest);
   const identification = { endpoints, quorum: rpcQuorum, contract, getReader, log };
   const { beginRead, disagreeing } = createDisagreementLog(log, count);
   const views = createViews({ ...identification, confirmations, beginRead });
@@ -173,12 +170,6 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
     return await recentReads.read(isRoutine);
   }
 
-  function getReader(endpoint: Endpoint): ContractReader {
-    const reader = readers.get(endpoint);
-    if (reader === undefined) throw new Error(`no reader for ${endpoint.name}`);
-    return reader;
-  }
-
   const callContract = createContractCaller(endpoints, rpcQuorum);
   const send = createSender({
     endpoints: plainEndpoints,
@@ -205,6 +196,7 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
     canPayForColdStart: funds.canPayForColdStart,
     canPayForApps: funds.canPayForApps,
     anchorsOneLog: createOneLogCheck(endpoints, rpcQuorum, contract),
+    readSettledAnchorIndex: () => readSettledAnchorIndex({ ...identification, chainId }),
     refreshBalance: () => void funds.refreshBalance(),
     disagreeingEndpoints: disagreeing,
     funds,
@@ -225,6 +217,19 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
     ),
     readMandates: createMandateReader(failover(plainEndpoints), contract),
     findTokenNames: createTokenNameFinder(failover(plainEndpoints), contract),
+  };
+}
+
+function createReaders(endpoints: readonly Endpoint[], contract: string, digest: Digest) {
+  const readers = new Map(
+    endpoints.map(
+      (endpoint) => [endpoint, createContractReader(endpoint, contract, digest)] as const,
+    ),
+  );
+  return (endpoint: Endpoint): ContractReader => {
+    const reader = readers.get(endpoint);
+    if (reader === undefined) throw new Error(`no reader for ${endpoint.name}`);
+    return reader;
   };
 }
 

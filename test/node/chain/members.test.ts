@@ -1,11 +1,14 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { ClusterChain } from "../../../node/src/chain/chain.ts";
+import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { readSettledAnchorIndex } from "../../../node/src/chain/finality.ts";
 import { createCheckpointSigner } from "../../../node/src/chain/signed/checkpointTypedData.ts";
 import { createVoteSigner } from "../../../node/src/chain/signed/votes.ts";
 import type { Checkpoint } from "../../../node/src/consensus/checkpoints/checkpoint.ts";
 import { nameOfLog, newestBeginning } from "../../../node/src/consensus/state/beginning.ts";
 import { bootKey, hash, type MemberId, mandate } from "../../../node/src/consensus/state/ids.ts";
 import { catchFault } from "../../support/faults.ts";
+import { patienceMs } from "../../support/patience.ts";
 import { hashGenesis, makeBoot, makeRoster, sha256 } from "../consensus/support.ts";
 import { createdBy } from "./createdBy.ts";
 import { startWorld, testBootKey, type World } from "./nodes.ts";
@@ -133,6 +136,15 @@ test("a checkpoint signed by a quorum can be anchored, and the anchor appears in
   });
   const { beginning, index, logRoot } = checkpoint;
   expect((await nodeChain(1).read()).view.anchor).toEqual({ beginning, index, logRoot });
+});
+
+test("on a chain without a sequencer, an anchor is settled only once another block follows", async () => {
+  const endpoints = [createRpcEndpoint(world.anvil.url, 0, patienceMs)];
+  const source = { endpoints, quorum: 1, contract: world.membership.contract, chainId: 1 };
+  expect(await nodeChain(1).readSettledAnchorIndex()).toBe(Number.POSITIVE_INFINITY);
+  expect(await readSettledAnchorIndex(source)).toBe(0);
+  await world.anvil.rpc("evm_mine");
+  expect(await readSettledAnchorIndex(source)).toBe(checkpoint.index);
 });
 
 test("an anchor is never replaced by an older one", async () => {

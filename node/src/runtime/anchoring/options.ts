@@ -4,6 +4,8 @@ import type { Chain, Count, Log } from "../ports.ts";
 export type AnchoringChain = Pick<Chain, "read" | "anchor" | "refreshBalance"> & {
   /** Whether the contract lets only one log anchor, by a quorum of endpoints; null if they do not respond. */
   anchorsOneLog(): Promise<boolean | null>;
+  /** The index of the newest anchor that the chain is not expected to drop; infinite if that is true of every anchor. */
+  readSettledAnchorIndex(): Promise<number>;
   /** Whether the wallet has more than its reserve; true while that is unknown. */
   canPayForApps(): boolean;
 };
@@ -21,5 +23,5 @@ export type AnchoringOptions = {
   readonly signal: AbortSignal;
 };
 
-/** The longest time for an anchored call. It is enough for two of Ethereum's blocks. */
-export const anchoredCallMsMax = 30_000;
+/** The longest time for an anchored call. It is enough for four of Ethereum's blocks. */
+export const anchoredCallMsMax = 60_000;

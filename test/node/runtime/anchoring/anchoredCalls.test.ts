@@ -40,6 +40,7 @@ function createFollower() {
     view: { anchor: anchorAt(index), recoveries: hosts.recoveries },
   });
   const read = vi.fn(async () => show());
+  const readSettledAnchorIndex = vi.fn(async () => Number.POSITIVE_INFINITY);
   const oldResponse = { kind: "failed", fault: { code: "command.failed", reason: "no service" } };
   const options = {
     member: {
@@ -49,7 +50,7 @@ function createFollower() {
       chainView: () => ({ view: show() }),
       peers: () => ({ request: async () => oldResponse }),
     },
-    chain: { anchorsOneLog: async () => true, read },
+    chain: { anchorsOneLog: async () => true, read, readSettledAnchorIndex },
     signal: new AbortController().signal,
   } as unknown as AnchoringOptions;
   const runRound = vi.fn(append);
@@ -66,6 +67,14 @@ test("12.12 neither an old entry from the leader nor an old anchor confirms a ca
   read.mockResolvedValueOnce(show(1));
   await (await admit(request)).confirm(waiting);
   expect([runRound.mock.calls.length, read.mock.calls.length]).toEqual([2, 2]);
+});
+
+test("12.12 an anchor confirms a call only once it is settled", async () => {
+  const { admit, options, runRound } = createFollower();
+  const readSettled = vi.mocked(options.chain.readSettledAnchorIndex);
+  readSettled.mockResolvedValueOnce(1).mockResolvedValueOnce(1);
+  await (await admit(request)).confirm(waiting);
+  expect([runRound.mock.calls.length, readSettled.mock.calls.length]).toEqual([1, 3]);
 });
 
 test("12.12 only the root of the member's own committed log counts", () => {

@@ -128,11 +128,11 @@ test("a call outlasts a failed transaction, and a leader that stops with its anc
 test("a call takes one anchor, although snapshots pass it before its block is mined", async () => {
   const { contract, leader, app } = await startCluster(1, { SNAPSHOT_EVERY: "100" });
   const headers = await logInAsRoot(leader);
-  // The call's 30 s must not depend on the machine's speed.
+  // The call's 60 s must not depend on the machine's speed.
   const setTimer = setTimeout;
   const timers = vi
     .spyOn(globalThis, "setTimeout")
-    .mockImplementation((run, ms, ...args) => setTimer(run, ms === 30_000 ? 600_000 : ms, ...args));
+    .mockImplementation((run, ms, ...args) => setTimer(run, ms === 60_000 ? 600_000 : ms, ...args));
   onTestFinished(() => timers.mockRestore());
   const block = Promise.withResolvers<void>();
   contract.beforeMining = () => block.promise;
@@ -300,7 +300,7 @@ test("a read whose anchor is never mined ends with an unknown outcome, and witho
   onTestFinished(() => timers.mockRestore());
   const read = app.post(leader, "/v3/kv/range", { key: app.entry().key });
   await until(() => expect(contract.sentCount).toBe(1));
-  for (const [expire, ms] of timers.mock.calls) if (ms === 30_000) expire();
+  for (const [expire, ms] of timers.mock.calls) if (ms === 60_000) expire();
   expectError(await read, 504, "its outcome is unknown");
   expect((await read).text).not.toContain(btoa("first"));
 });

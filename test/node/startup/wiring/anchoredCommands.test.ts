@@ -192,7 +192,7 @@ test("a guess whose anchor is never mined ends without a ticket, and stays count
   const timeouts = vi.spyOn(AbortSignal, "timeout");
   onTestFinished(() => timeouts.mockRestore());
   const deadline = new AbortController();
-  timeouts.mockImplementation((ms) => (ms === 30_000 ? deadline : new AbortController()).signal);
+  timeouts.mockImplementation((ms) => (ms === 60_000 ? deadline : new AbortController()).signal);
   const pending = guess(leader, "1111");
   await until(() => expect(contract.sentCount).toBe(2));
   timeouts.mockRestore();

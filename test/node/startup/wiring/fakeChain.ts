@@ -49,6 +49,7 @@ const unusedParts = {
   canPayForColdStart: () => true,
   canPayForApps: () => true,
   anchorsOneLog: async () => true,
+  readSettledAnchorIndex: async () => Number.POSITIVE_INFINITY,
   refreshBalance: () => undefined,
   disagreeingEndpoints: () => [],
   funds: {
