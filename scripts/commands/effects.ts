@@ -35,8 +35,9 @@ const notes = `
 --give-up works only for an effect that its service has declared with mayGiveUp: "root". A transaction that was already
 sent may still be mined. The effect learns whether it was.
 
-After a recovery, effects that may have been paid already are held. Compare them with the wallet's transactions on the
-chain, and --release those that were not paid. Drop the others, and then release the service.
+After a recovery or a rollback, payments that may have been made already are held. Compare them with the wallet's
+transactions on the chain, and --release those that were not paid. Drop the others. Release the service to let new ones through.
+A local cluster that has restored another cluster's backup holds all effects, until you release their service.
 
 To delete all pending effects of a service, such as those of a dead webhook, use \`shares services/NAME --drop effects\`.
 
@@ -59,7 +60,7 @@ export function command(): Command {
     .addOption(
       new Option(
         "--release <target>",
-        "after a recovery, let the effect with this id, or all effects of this service, pay",
+        "run the held effect with this id, or let this service go on",
       ).conflicts("giveUp"),
     );
   return withStoreAccessOptions(withClusterOptions(effects));
@@ -80,7 +81,7 @@ async function giveUp(etcd: Etcd, id: string): Promise<Result> {
 
 async function release(etcd: Etcd, target: string): Promise<Result> {
   const document = await etcd.call("/@cluster/effects/release", { body: { target } });
-  const text = `Released ${target}. Held transactions are sent at the next attempt, within a minute.`;
+  const text = `Released ${target}. That takes effect at the next attempt, within a minute. \`effects\` lists what is still held.`;
   return { exitCode: exitCodes.success, document, text };
 }
 

@@ -176,6 +176,10 @@ test("a backup that was taken under load brings everything back, on new machines
   }
   expect(watched).toContain(`"compact_revision":"${revision}"`);
 
+  // The quotes are simulated, so this cluster is a drill.
+  const held = { effects: [{ id: old.effect, isHeld: true }] };
+  await expect.poll(() => client.call("GET /@cluster/effects")).toMatchObject(held);
+  await client.call("POST /@cluster/effects/release", { target: "courier" });
   receiver.release();
   await client.call("POST /parcels/release");
   const doneOnce = { one: { timerCount: 1, deliveryCount: 1 } };

@@ -99,11 +99,10 @@ test.skipIf(!hasEtcdctl)(
       const { result } = await call<{ result: object }>("POST /v3/lease/keepalive", { ID });
       expect(result).toEqual({ header: expect.anything(), ID });
     }
-    await pay(10n);
-    await expect.poll(readReceived, patience).toBe(11n);
-    const held = [paid, unpaid].map((id) => ({ id, isHeld: true }));
+    const later = await pay(10n);
+    const held = [paid, unpaid, later].map((id) => ({ id, isHeld: true }));
     await expect.poll(readEffects, patience).toMatchObject({ effects: held });
-    await runEffects("--release", unpaid);
+    for (const id of [unpaid, later]) await runEffects("--release", id);
     await expect.poll(readEffects, patience).toMatchObject({ effects: held.slice(0, 1) });
     expect(await readReceived()).toBe(2n * ether + 11n);
 

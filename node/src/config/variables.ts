@@ -401,7 +401,7 @@ export const variables = {
     schema: wholeNumber(1, 1_000).default(1),
     group: "chain",
     description:
-      "After how many blocks a change of leader or membership, a contract's event or a service's transaction is final, counting the block that contains it. The same delay needs more on a faster chain. A new leader serves before the change is final, unless too few members have the log.",
+      "After how many blocks a change of leader or membership or a contract's event is final, and a service's transfer is reported, counting the block that contains it. The same delay needs more on a faster chain. A new leader serves before the change is final, unless too few members have the log.",
     setBy: "operator",
     threat: threats.outdatedChain,
   },
@@ -431,7 +431,7 @@ export const variables = {
     schema: wholeNumber(1_000, thirtyDaysMs).optional(),
     group: "disk",
     description:
-      "How often the leader writes the newest checkpoint to the chain. For a new cluster, `deploy --phala` and `deploy --vmm` set it to one hour if gas is cheap.",
+      "How often the leader writes the newest checkpoint to the chain. For a new cluster, `deploy --phala` and `deploy --vmm` set it to one hour, or to more if gas is expensive.",
     whenUnset: "never",
     setBy: "operator",
     threat: threats.lostWrites,

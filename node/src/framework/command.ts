@@ -160,7 +160,7 @@ function createHandler(service: AnyService, host: Host, findCommand: FindCommand
         service.name,
         description,
         concealed,
-        ["timer", "effect", "sent"].includes(kind),
+        ["timer", "effect", "sent", "kept"].includes(kind),
       );
       throw concealed;
     } finally {
@@ -174,7 +174,7 @@ function run(
   hosted: Hosted,
   transaction: Transaction,
   command: Command,
-  { user, isAnonymous, clearance }: Admission,
+  { user, isAnonymous }: Admission,
 ): string {
   const { service, host, findCommand } = hosted;
   const buffer = createDraft(transaction, service.name);
@@ -184,11 +184,7 @@ function run(
     budget = chosen;
   };
   const caught: CaughtFailure[] = [];
-  const context = createCommandContext(
-    service,
-    { draft, transaction, clearance, chargeTo, caught },
-    host,
-  );
+  const context = createCommandContext(service, { draft, transaction, chargeTo, caught }, host);
   try {
     const response = host.runInServiceScope(service, () =>
       executeCommand(service, findCommand, { transaction, user, draft, writes, context }, command),
@@ -225,7 +221,7 @@ function applyWithinQuota(
   const beforeBytes = readAccount(transaction.store, tenant).bytes;
   const isPublic = !hasPrivateFields(service);
   // An effect has already happened. If its result were refused, it would happen again.
-  const isFinishing = ["effect", "sent", "give-up", "release"].includes(kind);
+  const isFinishing = ["effect", "sent", "kept", "give-up", "release"].includes(kind);
   const mayRefuse = isPublic && !isFinishing;
   const charges = chargeWrites(transaction, writes, { budget, mayRefuse });
   if (isPublic && kind !== "reclaim" && kind !== "restored")

@@ -4,6 +4,7 @@
  * A command is JSON: `["call", route, params, query, body]`, `["timer", id]`, `["effect", id, result]`, `["report",
  * name, input]` from the member that the request names, or `["sent", id, nth, signed, chain, generation, minedCount]` for a
  * transaction that an effect is about to send. At the end of a restore, the leader itself runs `["restored", input]`.
+ * It sends `["kept", rows]` to replace or delete the kept transactions of finished effects.
  * Members send `["reclaim", round]` to free space, and `["give-up", id]` or `["release", id]` at root's request.
  * The leader sends `["move"]` for each round of moving rows that have become private.
  *
@@ -44,6 +45,7 @@ export type Command =
       generation?: number,
       minedCount?: number,
     ]
+  | readonly ["kept", rows: readonly (readonly [name: string, signed: SignedVersions | null])[]]
   | readonly ["effect", id: string, result: unknown];
 
 /** The leader's node as commands see it: its inputs and callbacks. */

@@ -44,13 +44,11 @@ export function createCommandContext(
   {
     draft,
     transaction,
-    clearance,
     chargeTo,
     caught,
   }: {
     readonly draft: Draft;
     readonly transaction: Pick<Transaction, "position" | "lookup">;
-    readonly clearance: Duty["clearance"];
     readonly chargeTo: (budget: Budget) => void;
     readonly caught: CaughtFailure[];
   },
@@ -62,9 +60,7 @@ export function createCommandContext(
   let dutyCount = 0;
   const addDuty = (duty: Omit<Duty, "id">): string => {
     dutyCount += 1;
-    // Another service's timer may handle old work, such as the chain's events.
-    const marked = duty.service === service.name ? { ...duty, clearance } : duty;
-    return createDuty(draft, marked, `${padDigits(sequence, 16)}-${padDigits(dutyCount, 6)}`);
+    return createDuty(draft, duty, `${padDigits(sequence, 16)}-${padDigits(dutyCount, 6)}`);
   };
   const context = {
     now: position.timeMs,

@@ -2,7 +2,7 @@
 import { z } from "zod";
 import type { AdaptInput, AdaptResult } from "../stateMachine/backup/progress.ts";
 import type { Admission } from "../stateMachine/private/queuedCalls.ts";
-import type { Transaction } from "../stateMachine/transaction.ts";
+import { readSequence, type Transaction } from "../stateMachine/transaction.ts";
 import { singleKey } from "../store/bytes.ts";
 import type { FindCommand } from "./alias.ts";
 import type { AnyService, Call } from "./anyService.ts";
@@ -11,17 +11,22 @@ import type { Draft, DraftWrite } from "./draft.ts";
 import { type Duty, findDraftDuty } from "./duties.ts";
 import { parseInputAllowingSnakeCase } from "./fieldNames.ts";
 import { giveUpAsRoot } from "./giveUp.ts";
-import { release, updateHold } from "./heldEffects.ts";
 import { requireJson } from "./json.ts";
+import { beginHold, isPaymentHeld, release } from "./heldEffects.ts";
 import { bindReplacedTables } from "./readOnlyTables.ts";
 import { runReclaimRound } from "./reclaim.ts";
 import { createRefuse, refuse } from "./refusal.ts";
 import { fillRouteParams } from "./route.ts";
-import { deleteTransactions, readLastNonce, recordTransaction } from "./sentTransactions.ts";
+import {
+  adoptNonces,
+  keepTransactions,
+  recordTransaction,
+  updateKept,
+} from "./sentTransactions.ts";
 
 type ExecutionContext = {
   /** Nothing is written to the transaction before the service's code has ended. */
-  readonly transaction: Pick<Transaction, "rights" | "caller">;
+  readonly transaction: Pick<Transaction, "rights" | "caller" | "position" | "lookup">;
   readonly user: Admission["user"];
   readonly draft: Draft;
   readonly writes: readonly DraftWrite[];
@@ -68,18 +73,23 @@ export function executeCommand(
   }
   if (command[0] === "release") {
     transaction.rights.requireRoot();
-    release(draft, service.name, command[1]);
+    release(draft, service.name, command[1], readSequence(transaction));
     return encodeResult(null, service.name);
   }
   if (command[0] === "move") throw new Error("a move runs none of the service's code");
+  if (command[0] === "kept") {
+    for (const [name, signed] of command[1]) updateKept(draft, service.name, name, signed);
+    return "204";
+  }
   const [kind, id] = command;
   const duty = findDraftDuty(draft, kind === "sent" ? "effect" : kind, id);
   if (kind === "sent") {
     if (duty === null) return refuse(410, "effect.done");
     const [, , nth, signed, chain = null, generation, minedCount = 0] = command;
     const pending = { id, nth, signed, chain, generation };
-    const lastNonce = readLastNonce(draft, service.name, pending);
-    const isHeld = updateHold(draft, duty, (signed[0]?.nonce ?? minedCount) > lastNonce + 1);
+    if (adoptNonces(draft, service.name, pending, minedCount))
+      beginHold(draft, service.name, readSequence(transaction));
+    const isHeld = isPaymentHeld(draft, duty);
     const recorded = recordTransaction(draft, service.name, pending);
     return encodeResult(isHeld ? { ...recorded, isHeld } : recorded, service.name);
   }
@@ -88,7 +98,7 @@ export function executeCommand(
   draft.delete("system", singleKey(duty.key));
   if (kind === "timer") finishTimer(service, duty, context);
   else {
-    deleteTransactions(draft, id);
+    keepTransactions(draft, duty);
     finishEffect(service, duty, Object.assign(context, { result: command[2] }));
   }
   return "204";

@@ -1,65 +1,76 @@
 /**
- * Keeps a recovered cluster from paying twice by itself.
+ * Keeps a cluster from repeating what another history has done.
  *
- * After a recovery, the cluster repeats work of the abandoned history: pending effects, timers, queued calls and the
- * chain's events. If a service's wallet has used nonces that the backup lacks, any of that work may have been paid. The
- * wallet then signs only for effects that are cleared, until root releases the service.
+ * If the chain has nonces of a service's wallet that the state lacks, the state was rolled back: by a recovery, by old
+ * disks, or by the hosts. Any pending or future payment may then have been made already, so the wallet signs only for the
+ * effects that root releases: one by one, or all future ones. The state takes over the chain's nonce at once. So if the chain gets
+ * ahead again, a new hold begins, and earlier releases do not count.
  *
- * A timer or an effect is cleared if it stems from a client's call since the recovery, or if root has released it. The
- * mark is the recovery's offset (recovery.ts), so it does not count after the next recovery.
+ * A drill is a cluster with simulated quotes that has restored another cluster's backup. It runs no effect until root releases it.
  */
+import { finishedKey, readProgress } from "../stateMachine/backup/progress.ts";
 import type { Lookup } from "../stateMachine/etcd/rights.ts";
-import { toBytes } from "../store/bytes.ts";
-import type { Command } from "./commandTypes.ts";
+import { singleKey, toBytes } from "../store/bytes.ts";
 import type { Draft } from "./draft.ts";
-import { type Duty, dutyKey, findDraftDuty, parseDuty, writeDuty } from "./duties.ts";
+import { type Duty, findDraftDuty, writeDuty } from "./duties.ts";
 import { createUnknownEffectRefusal } from "./giveUp.ts";
-import { readRecoveryOffset } from "./recovery.ts";
 import { refuse } from "./refusal.ts";
 
-/** Holds `held`, or the offset of the recovery after which root has released the service. */
+/** Holds `held` once a hold has begun. Earlier releases stored a number when it ended. */
 const holdKey = (service: string) => toBytes(`service/nonce/${service}/hold`);
 const held = toBytes("held");
+/** The index at which the last hold began. A released effect has it as its `clearance`. */
+const holdIndexKey = (service: string) => toBytes(`service/nonce/${service}/hold/index`);
+/** The index at which root has released the service. Effects that start later are not held. */
+const holdEndKey = (service: string) => toBytes(`service/nonce/${service}/hold/end`);
+/** Exists once root has released the service in a drill. */
+const drillReleasedKey = (service: string) => toBytes(`service/nonce/${service}/hold/drill`);
 
-/** @returns the mark for the timers and effects that this command starts */
-export function findClearance(lookup: Lookup, [kind, id]: Command): Duty["clearance"] {
-  const offset = readRecoveryOffset(lookup);
-  if (offset === 0) return undefined;
-  if (kind === "call") return offset;
-  const stored = kind === "timer" || kind === "effect" ? lookup(dutyKey(kind, id)) : null;
-  return stored === null ? undefined : parseDuty(stored).clearance;
+export function beginHold(draft: Draft, service: string, index: number): void {
+  draft.put("system", holdKey(service), held);
+  draft.put("system", holdIndexKey(service), toBytes(String(index)));
+  draft.delete("system", singleKey(holdEndKey(service)));
 }
 
-/**
- * @param hasUnknownNonces it is recorded, because the wallet's next transaction hides the gap
- * @returns whether the effect is held
- */
-export function updateHold(draft: Draft, effect: Duty, hasUnknownNonces: boolean): boolean {
+export function isPaymentHeld(draft: Draft, effect: Duty): boolean {
   const lookup = toLookup(draft);
-  const [offset, key] = [readRecoveryOffset(lookup), holdKey(effect.service)];
-  if (offset === 0 || lookup(key) === String(offset)) return false;
-  if (hasUnknownNonces && lookup(key) !== held) draft.put("system", key, held);
-  return lookup(key) === held && effect.clearance !== offset;
+  const end = Number(lookup(holdEndKey(effect.service)) ?? Number.POSITIVE_INFINITY);
+  const isInHold = lookup(holdKey(effect.service)) === held && Number.parseInt(effect.id, 10) < end;
+  return isInHold && !isReleased(lookup, effect);
+}
+
+export function isHeldInDrill(lookup: Lookup, effect: Duty): boolean {
+  return isDrillOn(lookup, effect.service) && !isReleased(lookup, effect);
 }
 
 /**
  * The caller must be root.
- * @param id of an effect; null for all present and future effects of the service
+ * @param id of an effect; null for the service's future payments, and for all its effects in a drill
  * @throws Refusal effect.unknown, effect.notHeld
  */
-export function release(draft: Draft, service: string, id: string | null): void {
-  const offset = readRecoveryOffset(toLookup(draft));
-  if (offset === 0) {
-    const detail = "effects are held only after a recovery, and this cluster has had none";
-    refuse(409, "effect.notHeld", { detail });
-  }
+export function release(draft: Draft, service: string, id: string | null, index: number): void {
+  const lookup = toLookup(draft);
+  const isDrill = isDrillOn(lookup, service);
+  if (!isDrill && lookup(holdKey(service)) !== held)
+    refuse(409, "effect.notHeld", { detail: `no effect of ${service} is held` });
   if (id === null) {
-    draft.put("system", holdKey(service), toBytes(String(offset)));
+    if (lookup(holdEndKey(service)) === null)
+      draft.put("system", holdEndKey(service), toBytes(String(index)));
+    if (isDrill) draft.put("system", drillReleasedKey(service), toBytes("1"));
     return;
   }
   const effect = findDraftDuty(draft, "effect", id);
   if (effect?.service !== service) throw createUnknownEffectRefusal();
-  writeDuty(draft, { ...effect, clearance: offset });
+  writeDuty(draft, { ...effect, clearance: Number(lookup(holdIndexKey(service)) ?? 0) });
+}
+
+function isReleased(lookup: Lookup, { service, clearance }: Duty): boolean {
+  return clearance === Number(lookup(holdIndexKey(service)) ?? 0);
+}
+
+function isDrillOn(lookup: Lookup, service: string): boolean {
+  const isDrill = readProgress(lookup, finishedKey)?.isDrill === true;
+  return isDrill && lookup(drillReleasedKey(service)) === null;
 }
 
 function toLookup(draft: Draft): Lookup {

@@ -1,9 +1,10 @@
 /**
  * Transactions that effects have signed. They are recorded before they are sent, so the next leader sends them again.
+ * Once their effect has finished, they are kept until their block is final (runtime/hosting/keptTransactions.ts).
  *
  * Invariant: on one chain, a service's wallet never uses a nonce for two effects, or for two transactions (`nth`) of one effect.
  */
-import { type Bytes, prefixInterval, toBytes } from "../store/bytes.ts";
+import { type Bytes, prefixInterval, singleKey, toBytes } from "../store/bytes.ts";
 import { type Keyspace, versionAt, visitKeys } from "../store/keyspace.ts";
 import { fromUtf8, toUtf8 } from "../store/utf8.ts";
 import type { Draft } from "./draft.ts";
@@ -36,6 +37,8 @@ const nonceKey = (service: string, chain: ChainId, generation = 0) =>
   toBytes(
     `service/nonce/${service}${chainSuffix(chain)}${generation === 0 ? "" : `@${generation}`}`,
   );
+/** The name is `ID/NTH`, with the chain's suffix. Like the nonces, these keys are restored only under the same contract. */
+const keptKey = (service: string, name: string) => toBytes(`service/nonce/${service}/kept/${name}`);
 const chainSuffix = (chain: ChainId) => (chain === null ? "" : `/${chain}`);
 
 export type PendingTransaction = {
@@ -77,8 +80,21 @@ export function recordTransaction(
   return { ...recorded, signed: [...byKey.values()].flat() };
 }
 
+/** @returns whether the chain has mined nonces that the state lacked */
+export function adoptNonces(
+  draft: Draft,
+  service: string,
+  wallet: Pick<PendingTransaction, "chain" | "generation">,
+  minedCount: number,
+): boolean {
+  if (minedCount <= readLastNonce(draft, service, wallet) + 1) return false;
+  const key = nonceKey(service, wallet.chain, wallet.generation);
+  draft.put("system", key, toBytes(String(minedCount - 1)));
+  return true;
+}
+
 /** @returns -1 if the wallet has recorded no transaction on that chain */
-export function readLastNonce(
+function readLastNonce(
   draft: Draft,
   service: string,
   { chain, generation }: Pick<PendingTransaction, "chain" | "generation">,
@@ -90,9 +106,56 @@ function parseVersions<Signed>(stored: Bytes | null | undefined): readonly Signe
   return stored == null ? [] : JSON.parse(fromUtf8(stored) ?? "");
 }
 
-/** Deletes an effect's transaction records. Called when the effect itself is deleted. */
-export function deleteTransactions(draft: Draft, id: string): void {
-  draft.delete("system", prefixInterval(toBytes(`service/sent/${id}/`)));
+/**
+ * Moves a finished effect's transactions to its service's kept ones. One with an empty version is only deleted, because
+ * its effect has waited until its block was final.
+ */
+export function keepTransactions(draft: Draft, { service, id }: Duty): void {
+  const prefix = `service/sent/${id}/`;
+  const rows = new Map<string, Bytes>();
+  draft.visit("system", prefixInterval(toBytes(prefix)), ({ key, value }) => {
+    if (value !== null) rows.set(key.slice(prefix.length), value);
+    return true;
+  });
+  for (const [name, value] of rows) {
+    if (/^\d/.test(name) && !rows.has(`empty/${name}`))
+      draft.put("system", keptKey(service, `${id}/${name}`), value);
+  }
+  draft.delete("system", prefixInterval(toBytes(prefix)));
+}
+
+/** @param signed null if the transaction is final */
+export function updateKept(
+  draft: Draft,
+  service: string,
+  name: string,
+  signed: SignedVersions | null,
+): void {
+  const key = keptKey(service, name);
+  if (signed === null) draft.delete("system", singleKey(key));
+  else draft.put("system", key, toBytes(toUtf8(JSON.stringify(signed))));
+}
+
+/** The transactions of a service's finished effects on one chain that are not known to be final. */
+export function listKept<Signed>(
+  system: Keyspace,
+  revision: number,
+  { service, chain }: { readonly service: string; readonly chain: ChainId },
+): readonly { readonly name: string; readonly signed: readonly Signed[] }[] {
+  const kept: { name: string; signed: readonly Signed[] }[] = [];
+  const prefix = keptKey(service, "");
+  visitKeys(system, prefixInterval(prefix), revision, ({ key, value }) => {
+    const name = key.slice(prefix.length);
+    if (name.split("/")[2] === chain?.toString()) kept.push({ name, signed: parseVersions(value) });
+    return true;
+  });
+  return kept;
+}
+
+/** All signed versions of a service's pending and kept transactions on one chain. */
+export function listSigned<Signed>(...place: Parameters<typeof listKept>): readonly Signed[] {
+  const transactions = [...listTransactions<Signed>(...place), ...listKept<Signed>(...place)];
+  return transactions.flatMap(({ signed }) => signed);
 }
 
 /** The transactions of a service's pending effects on one chain, whether they are mined or not. */

@@ -30,7 +30,7 @@ const ageMsMax = 300_000;
 const reasons: Readonly<Record<string, string>> = {
   funds: "the service's wallet lacks funds",
   unmined: "a transaction is not mined",
-  held: "a transaction is held, because it may have been sent before the recovery",
+  held: "it is held after a rollback, or in a drill",
   undeclared: "the leader's version of the service does not declare it",
   unloaded: "the leader does not run the service",
 };

@@ -46,7 +46,7 @@ test("a wallet that has sent nothing since the backup holds nothing", async () =
   expect(await listPaid()).toEqual(["early", "effect", "timer"]);
 });
 
-test("repeated effects, timers and events are held, also after new payments have hidden the gap", async () => {
+test("all payments are held once the chain is ahead, also after a repeatable one and a further recovery", async () => {
   const { cluster, post, report, listPaid } = createBank();
   post("/now", "effect");
   post("/later", "timer");
@@ -55,13 +55,13 @@ test("repeated effects, timers and events are held, also after new payments have
   await listPaid();
   cluster.recover(backup);
   report();
-  post("/now", "new effect");
+  post("/now", "repeatable");
   post("/later", "new timer");
-  const paid = ["effect", "event", "new effect", "new timer", "timer"];
+  const paid = ["effect", "event", "repeatable", "timer"];
   expect(await listPaid()).toEqual(paid);
   cluster.recover(cluster.backup());
   expect(await listPaid()).toEqual(paid);
-  expect(cluster.effects()).toHaveLength(3);
+  expect(cluster.effects()).toHaveLength(4);
 });
 
 test("a payment from after the first recovery is held after the second, even if it is given up", async () => {

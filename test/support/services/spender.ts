@@ -1,7 +1,7 @@
 /** Pays by transactions, and lists each payment's outcome under its effect's id. */
 import { type Mined, service, table, z } from "../../../node/src/framework/service.ts";
 
-const payment = z.object({ to: z.string(), value: z.string() });
+const payment = z.object({ to: z.string(), value: z.string(), data: z.string().default("0x") });
 const mayGiveUp = z.enum(["nobody", "service", "root"]).default("root");
 
 export const spender = service("spender", { outcomes: table(z.string()) });

@@ -15,7 +15,7 @@ import type { DataFee } from "./dataFee.ts";
 export type WalletState = Account & {
   readonly address: string;
   readonly dataFee: DataFee;
-  /** All signed versions of the wallet's transactions whose effects are pending. Some may be mined already. */
+  /** All signed versions of the wallet's transactions that may not be final. Some may be mined already. */
   readonly recorded: readonly SignedTransaction[];
 };
 

@@ -1,5 +1,5 @@
 /**
- * Sends a service's transaction, and waits until its outcome is final. A service cannot take back what it does with the
+ * Sends a service's transaction, and waits until it is confirmed. A service cannot take back what it does with the
  * outcome, so a quorum of the endpoints must report the same one, in a block with enough confirmations.
  */
 import { setTimeout as pause } from "node:timers/promises";
@@ -8,7 +8,8 @@ import { type SignedTransaction, UnconfirmedError } from "../../runtime/hosting/
 import { readNewestBlock } from "../contract/contractReader.ts";
 import { readWithQuorum } from "../endpoints/quorumRead.ts";
 import { type Endpoint, parseResult } from "../endpoints/rpc.ts";
-import { unreachable } from "../errors.ts";
+import { ChainError, unreachable } from "../errors.ts";
+import { readFinalBlockNumber } from "../finality.ts";
 import { type Delivery, receiptSchema } from "./delivery.ts";
 
 export type ConfirmedSendOptions = {
@@ -57,9 +58,30 @@ export async function sendConfirmed(
     if (performance.now() >= endMs) break;
     await pause(pauseMs);
   }
-  if (wasMined) throw new UnconfirmedError(last.hash);
+  if (wasMined) throw new UnconfirmedError(last.hash, "confirmations");
   if (inclusion instanceof Error) throw inclusion;
   return null;
+}
+
+/** @see SharedWallet.readFinal */
+export function readFinal(
+  { endpoints, quorum }: ConfirmedSendOptions,
+  signed: readonly SignedTransaction[],
+): Promise<Mined | null> {
+  const hashes = signed.map(({ hash }) => hash);
+  return readWithQuorum(endpoints, quorum, {
+    async query(endpoint) {
+      const finalBlock = await readFinalBlockNumber(endpoint);
+      const mined = await fetchMined(endpoint, hashes);
+      return mined !== null && mined.block <= finalBlock ? mined : null;
+    },
+    toKey: (mined) => JSON.stringify(mined),
+    isPreferred: (mined) => mined !== null,
+  }).catch((error: unknown) => {
+    // Honest endpoints learn of finality at different times.
+    if (error instanceof ChainError && error.fault.code === "chain.disputed") return null;
+    throw error;
+  });
 }
 
 /** Honest endpoints may be a block apart, so they need not agree that a transaction is still unconfirmed. */
@@ -94,16 +116,21 @@ async function fetchInclusion(
 ): Promise<Inclusion> {
   // The head is read first, so that a reorganisation in between cannot add to the depth.
   const head = await readNewestBlock(endpoint);
+  const mined = await fetchMined(endpoint, hashes);
+  if (mined === null) return null;
+  const isConfirmed = Number(head.number) - mined.block + 1 >= confirmations;
+  // The wait for confirmations is not a failure, so a chain that has stopped would go unnoticed.
+  if (!isConfirmed && Date.now() - head.timestampMs > blockAgeMsMax)
+    throw unreachable(`${endpoint.name} has no new block to confirm ${mined.hash}`);
+  return { mined, isConfirmed };
+}
+
+async function fetchMined(endpoint: Endpoint, hashes: readonly string[]): Promise<Mined | null> {
   const method = "eth_getTransactionReceipt";
   for (const hash of hashes.toReversed()) {
     const receipt = parseResult(receiptSchema, await endpoint.call(method, [hash]), method);
-    if (receipt === null) continue;
-    const block = Number(receipt.blockNumber);
-    const isConfirmed = Number(head.number) - block + 1 >= confirmations;
-    // The wait for confirmations is not a failure, so a chain that has stopped would go unnoticed.
-    if (!isConfirmed && Date.now() - head.timestampMs > blockAgeMsMax)
-      throw unreachable(`${endpoint.name} has no new block to confirm ${hash}`);
-    return { mined: { hash, block, succeeded: BigInt(receipt.status) === 1n }, isConfirmed };
+    if (receipt !== null)
+      return { hash, block: Number(receipt.blockNumber), succeeded: BigInt(receipt.status) === 1n };
   }
   return null;
 }

@@ -4,6 +4,7 @@
  */
 
 import * as Address from "ox/Address";
+import * as TxEnvelope from "ox/TxEnvelopeEip1559";
 import type { Outgoing } from "../../framework/service.ts";
 import type { Wallet } from "../../runtime/attestation.ts";
 import {
@@ -16,9 +17,10 @@ import { readMedian } from "../endpoints/medianRead.ts";
 import { readWithQuorum } from "../endpoints/quorumRead.ts";
 import { withRateLimitRetries } from "../endpoints/retries.ts";
 import { type Endpoint, hexCount, hexWei, parseResult } from "../endpoints/rpc.ts";
+import { developmentChainId } from "../finality.ts";
 import { type Fees, isSignedBy, signTransaction } from "../signed/envelope.ts";
 import { readMaxCost, requireAffordable, type WalletState } from "./affordability.ts";
-import { type ConfirmedSendOptions, sendConfirmed } from "./confirmedSend.ts";
+import { type ConfirmedSendOptions, readFinal, sendConfirmed } from "./confirmedSend.ts";
 import { readMedianDataFee } from "./dataFee.ts";
 import { createDelivery } from "./delivery.ts";
 import { capFees, createFeeEstimator, raiseFees, replacementFees } from "./fees.ts";
@@ -85,6 +87,7 @@ function createWalletFactory(
   return (wallet) => ({
     address: wallet.address,
     chain,
+    isDevelopmentChain: chainId === developmentChainId,
     readAccount: () => readAccount(options, wallet),
     confirmCount: (recordedCount) => confirmCount(options, wallet, recordedCount),
     async sign(outgoing, nonce, recorded) {
@@ -97,7 +100,8 @@ function createWalletFactory(
       const fees = capFees(feeMax, marketFees);
       return requirePayable(state, signOutgoing(wallet, outgoing, { chainId, gas, nonce, fees }));
     },
-    async raiseFee(outgoing, previous, recorded) {
+    async raiseFee(previous, recorded) {
+      const outgoing = parseOutgoing(previous);
       const state = await readState(wallet, recorded);
       requireUnusedNonce(state, previous);
       requirePayable(state, previous);
@@ -121,6 +125,7 @@ function createWalletFactory(
       );
     },
     send: (signed) => sendConfirmed(options, delivery, signed),
+    readFinal: (signed) => readFinal(options, signed),
     async fillNonce(nonce, block) {
       if (!(await isNextNonce(options, wallet, nonce, block))) return null;
       const empty = { to: wallet.address };
@@ -275,6 +280,11 @@ function toCallRequest({ to, data = "0x", value = "0" }: Outgoing) {
     throw new Error(`value: expected wei as digits, got "${value}"`);
   const hex: `0x${string}` = `0x${BigInt(value).toString(16)}`;
   return { to: to as `0x${string}`, data: data as `0x${string}`, value: hex };
+}
+
+function parseOutgoing({ raw }: SignedTransaction): Outgoing {
+  const { to, data = "0x", value = 0n } = TxEnvelope.deserialize(raw as TxEnvelope.Serialized);
+  return { to: String(to), data, value: String(value) };
 }
 
 /** An address in one case has no checksum. See EIP-55. */

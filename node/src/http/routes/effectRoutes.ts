@@ -31,8 +31,11 @@ export const effectRoutes: readonly Endpoint[] = [
   {
     method: "POST",
     path: "/@cluster/effects/release",
-    about: "lets effects send the transactions that are held after a recovery; needs root",
-    body: { target: "an effect's id, or a service's name for all its present and future effects" },
+    about: "releases effects that are held after a rollback, or in a drill; needs root",
+    body: {
+      target:
+        "an effect's id, or a service's name for its future payments, and all its effects in a drill",
+    },
     handle: release,
   },
 ];

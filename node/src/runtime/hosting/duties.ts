@@ -12,6 +12,7 @@ import { toRequest } from "../../framework/command.ts";
 import type { Host } from "../../framework/commandTypes.ts";
 import { type Duty, findStoredDuty } from "../../framework/duties.ts";
 import { requirePrivateCode } from "../../framework/privateTables.ts";
+import { isHeldInDrill } from "../../framework/heldEffects.ts";
 import { readRecovery } from "../../framework/recovery.ts";
 import type { EffectContext, Mined } from "../../framework/service.ts";
 import { requireDutyFits } from "../../framework/versions.ts";
@@ -33,8 +34,14 @@ import {
   listMismatches,
   type ServiceFailure,
 } from "./failures.ts";
+import { createKeeper } from "./keptTransactions.ts";
 import { bindSecrets, secretPath } from "./serviceSecrets.ts";
-import { type OpenSharedWallet, type ServiceWallets, UnconfirmedError } from "./sharedWallet.ts";
+import {
+  type OpenSharedWallet,
+  type ServiceWallets,
+  UnconfirmedError,
+  WalletError,
+} from "./sharedWallet.ts";
 import { createTransact, type Transact, type TransactOptions } from "./transact.ts";
 
 export type DutiesOptions = {
@@ -79,7 +86,8 @@ export function createDuties(options: DutiesOptions): Duties {
   const { services, replicated, nowMs, wallMs, log } = options;
   const openWallets: TransactOptions["openWallets"] = (service, rpcUrls) =>
     openServiceWallets(options, service, rpcUrls);
-  const transact = createTransact({ ...options, openWallets });
+  const keeper = createKeeper({ ...options, openWallets });
+  const transact = keeper.track(createTransact({ ...options, openWallets }));
   const byName = new Map(services.map((service) => [service.name, service]));
   const readProtection = createProtectionReader({});
   let dutyQueue = createDutyQueue();
@@ -92,10 +100,8 @@ export function createDuties(options: DutiesOptions): Duties {
   let nextGaugesMs = 0;
 
   function listFailing(kind: Duty["kind"] = "effect"): readonly FailingEffects[] {
-    return groupFailures(
-      dutyQueue.list().filter((duty) => duty.kind === kind),
-      wallMs(),
-    );
+    const duties = dutyQueue.list().filter((duty) => duty.kind === kind);
+    return groupFailures(duties, wallMs());
   }
 
   function updateGauges(): void {
@@ -130,17 +136,16 @@ export function createDuties(options: DutiesOptions): Duties {
     const attempt = task.attempts;
     try {
       requirePrivateCode(service, replicated().read(readProtection));
-      await runDuty({ ...options, transact }, service, duty, {
-        attempt,
-        signal,
-      });
+      await runDuty({ ...options, transact }, service, duty, { attempt, signal });
       queue.remove(duty.id);
     } catch (error) {
       const waitMs = Math.min(retryBackoff.firstMs * 2 ** (attempt - 1), retryBackoff.maxMs);
       task.nextAttemptMs = nowMs() + waitMs;
       if (signal.aborted) return;
-      if (findWalletError(error) instanceof UnconfirmedError) {
-        task.nextAttemptMs = nowMs() + retryBackoff.firstMs;
+      const walletError = findWalletError(error);
+      if (walletError instanceof UnconfirmedError) {
+        if (walletError.awaits === "confirmations")
+          task.nextAttemptMs = nowMs() + retryBackoff.firstMs;
         task.lastFailure = null;
         return;
       }
@@ -171,6 +176,7 @@ export function createDuties(options: DutiesOptions): Duties {
           .selectDue(nowMs())
           .map((queued) => ({ queued, duty: findStoredDuty(queued, system, moment.system) }));
       });
+      keeper.sweep(term);
       for (const { queued, duty } of dueDuties) {
         // The duty was cancelled, or a previous leader has finished it.
         if (duty === null) dutyQueue.remove(queued.id);
@@ -190,7 +196,7 @@ export function createDuties(options: DutiesOptions): Duties {
       openWallet: async (service) => (await openWallets(service)).wallet,
     }),
     async settled() {
-      await Promise.all(inFlight);
+      await Promise.all([...inFlight, keeper.settled()]);
     },
   };
 }
@@ -242,6 +248,10 @@ async function runDuty(
   if (kind === "timer") {
     await options.executeRequest(encodeRequest(toRequest(service, ["timer", id], origin)));
     return;
+  }
+  if (options.replicated().read((_store, _moment, lookup) => isHeldInDrill(lookup, duty))) {
+    const summary = `held, because this is a copy of another cluster: to run it, use \`dstack-cluster effects --release ${service.name}\``;
+    throw new WalletError("held", summary);
   }
   const effect = service.effects.get(name);
   if (effect === undefined) throw new Error(`this version has no effect named ${name}`);

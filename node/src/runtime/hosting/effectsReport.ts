@@ -3,7 +3,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import type { AnyService } from "../../framework/anyService.ts";
 import { findStoredDuty } from "../../framework/duties.ts";
 import { giveUpKey } from "../../framework/giveUp.ts";
-import { listTransactions } from "../../framework/sentTransactions.ts";
+import { listKept, listTransactions } from "../../framework/sentTransactions.ts";
 import { versionAt } from "../../store/keyspace.ts";
 import type { Moment, Store } from "../../store/store.ts";
 import type { QueuedDuty } from "./dutyQueue.ts";
@@ -30,7 +30,7 @@ export type EffectStatus = {
   readonly lastError: string | null;
   /** Present once it has been asked to give up its transactions, which it does at its next attempt. */
   readonly isGivenUp?: true;
-  /** Present if its last attempt was held, because it may have been paid before a recovery. */
+  /** Present if its last attempt was held (framework/heldEffects.ts). */
   readonly isHeld?: true;
 };
 
@@ -78,14 +78,17 @@ export function createEffectsReporter(
   async function describeWallet({ name: service }: AnyService): Promise<WalletStatus> {
     const wallet = await options.openWallet(service);
     const account = await readAccount(wallet);
-    const recorded = replicated().read(({ system }, moment) =>
-      listTransactions<SignedTransaction>(system, moment.system, { service, chain: null }),
-    );
-    const pending = recorded.flatMap(({ signed, effect }) => {
+    const place = { service, chain: null };
+    const recorded = replicated().read(({ system }, moment) => [
+      ...listTransactions<SignedTransaction>(system, moment.system, place),
+      // Without the chain's nonce, all of these would look dropped.
+      ...(account === null ? [] : listKept<SignedTransaction>(system, moment.system, place)),
+    ]);
+    const pending = recorded.flatMap(({ signed }) => {
       const [first, last] = [signed[0], signed.at(-1)];
       if (first === undefined || last === undefined) return [];
       if (last.nonce < (account?.minedCount ?? 0) || !wallet.hasSigned(first)) return [];
-      const ageMs = toAgeMs(first.signedMs ?? (effect.dueMs || wallMs()));
+      const ageMs = toAgeMs(first.signedMs ?? wallMs());
       return [{ nonce: last.nonce, hash: last.hash, ageMs }];
     });
     return {

@@ -1,12 +1,12 @@
 /**
  * Fills gaps in the nonces of a service's wallet with empty transactions. A gap opens when the chain loses a transaction
- * whose effect has ended, and it blocks all later ones.
+ * that the state lacks, and it blocks all later ones. A leader of 0.7.0 keeps no transactions, and a rollback loses some.
  *
- * Safety: only nonces below a recorded one are filled, and only if no pending effect has them. Recorded nonces only
+ * Safety: only nonces below a recorded one are filled, and only if no recorded transaction has them. Recorded nonces only
  * grow, so no effect can get such a nonce later. That holds for any committed state, however old, and whatever the
  * endpoints report. So an empty transaction needs no log entry, and two leaders may both send one.
  */
-import { listTransactions, nextNonce } from "../../framework/sentTransactions.ts";
+import { listSigned, nextNonce } from "../../framework/sentTransactions.ts";
 import { isRestoring } from "../../stateMachine/backup/progress.ts";
 import type { Log } from "../ports.ts";
 import type { Replicated } from "../state/replicated.ts";
@@ -44,9 +44,8 @@ export function createGapFiller({ replicated, wallMs, log }: GapFillerOptions) {
       // A restore writes the nonces and the transactions in separate entries.
       if (isRestoring(lookup)) return [];
       const place = { service, chain, generation: wallets.generation };
-      const owned = listTransactions<SignedTransaction>(system, moment.system, place).flatMap(
-        ({ signed }) => signed.filter(wallet.hasSigned).map(({ nonce }) => nonce),
-      );
+      const signed = listSigned<SignedTransaction>(system, moment.system, place);
+      const owned = signed.filter(wallet.hasSigned).map(({ nonce }) => nonce);
       const end = isCurrent ? nextNonce(system, moment.system, place) : Math.max(0, ...owned);
       const nonces = Array.from({ length: filledAtOnceMax }, (_, offset) => gap.nonce + offset);
       return nonces.filter((nonce) => nonce < end && !owned.includes(nonce));
@@ -58,7 +57,7 @@ export function createGapFiller({ replicated, wallMs, log }: GapFillerOptions) {
       if (hash === null) continue;
       log.warn(
         { service, wallet: wallet.address, chain, nonce, hash },
-        "the chain has dropped a transaction that its service may count as paid, and an empty one takes its nonce: compare the service's records with the chain, and raise CONFIRMATIONS",
+        "the chain has dropped a transaction that its service may count as paid, and an empty one takes its nonce: compare the service's records with the chain",
       );
     }
   };

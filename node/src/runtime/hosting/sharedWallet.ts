@@ -35,12 +35,15 @@ export class WalletError extends Error {
 
 /** The transaction is mined, and only lacks blocks. An attempt that ends with this has not failed. */
 export class UnconfirmedError extends WalletError {
-  constructor(hash: string) {
-    super("unmined", `${hash} waits for CONFIRMATIONS blocks: the next attempt goes on waiting`);
+  readonly awaits: "confirmations" | "finality";
+
+  constructor(hash: string, awaits: UnconfirmedError["awaits"]) {
+    super("unmined", `${hash} waits for ${awaits}: the next attempt goes on waiting`);
+    this.awaits = awaits;
   }
 }
 
-/** The chain lacks a transaction that no pending effect has, so the wallet's later ones cannot be mined. */
+/** The chain lacks a transaction that the state does not have, so the wallet's later ones cannot be mined. */
 export class NonceGapError extends WalletError {
   readonly address: string;
   readonly nonce: number;
@@ -76,7 +79,7 @@ export type ServiceWallets = {
   listFormer(): Promise<readonly SharedWallet[]>;
 };
 
-/** All signed versions of the transactions that the wallet has signed for pending effects. */
+/** All signed versions of the transactions that the wallet has signed, and that may not be final. */
 type Recorded = readonly SignedTransaction[];
 
 /** Rejects with a ChainError or a WalletError. It signs only what it can pay for after all earlier transactions. */
@@ -84,6 +87,8 @@ export type SharedWallet = {
   readonly address: string;
   /** The id of the chain that the nonces belong to; null for the membership contract's chain. */
   readonly chain: number | null;
+  /** Such a chain makes blocks only on demand, so nobody can wait for finality. */
+  readonly isDevelopmentChain: boolean;
   readAccount(): Promise<Account>;
   /**
    * The number of mined transactions according to a quorum of the endpoints, but at least `recordedCount`. Rejects while
@@ -93,11 +98,7 @@ export type SharedWallet = {
   /** Signs a transaction without sending it. */
   sign(outgoing: Outgoing, nonce: number, recorded: Recorded): Promise<SignedTransaction>;
   /** Signs a replacement transaction, at a price high enough for the chain's nodes to accept it. */
-  raiseFee(
-    outgoing: Outgoing,
-    previous: SignedTransaction,
-    recorded: Recorded,
-  ): Promise<SignedTransaction>;
+  raiseFee(previous: SignedTransaction, recorded: Recorded): Promise<SignedTransaction>;
   /** Signs a replacement that does nothing. @returns null if the nonce is mined already */
   signEmpty(previous: SignedTransaction, recorded: Recorded): Promise<SignedTransaction | null>;
   /**
@@ -107,6 +108,8 @@ export type SharedWallet = {
    * @throws UnconfirmedError if one is mined in time, but not confirmed
    */
   send(signed: readonly SignedTransaction[]): Promise<Mined | null>;
+  /** @returns null unless a quorum of the endpoints has one of these versions in a final block */
+  readFinal(signed: readonly SignedTransaction[]): Promise<Mined | null>;
   /**
    * Sends an empty transaction, if a quorum of the endpoints has none with this nonce in `block`, but has all earlier
    * ones. With "latest", it replaces a pending transaction that offers less than the present price.

@@ -3,13 +3,16 @@
  * the chain executes it only once.
  *
  * A transaction that is given up is replaced by an empty one with the same nonce, so the chain mines only one of the two.
+ *
+ * An effect cannot take back what it does with an outcome. So it learns the outcome only from a final block, unless sending the
+ * transaction again restores that outcome after a reorganisation (keptTransactions.ts).
  */
 
 import { getErrorMessage } from "../../errors.ts";
 import type { AnyService } from "../../framework/anyService.ts";
 import { readResult, toRequest } from "../../framework/command.ts";
 import {
-  listTransactions,
+  listSigned,
   nextNonce,
   type PendingTransaction,
   type Recorded,
@@ -23,6 +26,7 @@ import {
   type ServiceWallets,
   type SharedWallet,
   type SignedTransaction,
+  UnconfirmedError,
   WalletError,
 } from "./sharedWallet.ts";
 
@@ -142,19 +146,12 @@ function createSend({ replicated, executeRequest, wallMs, log }: TransactOptions
     return (await record(service, key, [...signed, { ...empty, isEmpty: true }])).signed;
   }
 
-  async function raiseFee(
-    { service, key, wallets, outgoing }: Attempt,
-    signed: Versions,
-  ): Promise<never> {
+  async function raiseFee({ service, key, wallets }: Attempt, signed: Versions): Promise<never> {
     const previous = findHighestOffer(signed);
     const { isEmpty } = previous;
     const signer = await findSigner(wallets, previous);
     const recorded = listRecorded(replicated(), service.name, signer);
-    const raised = await signer.raiseFee(
-      isEmpty ? { to: signer.address } : outgoing,
-      previous,
-      recorded,
-    );
+    const raised = await signer.raiseFee(previous, recorded);
     await record(service, key, [...signed, { ...raised, ...(isEmpty && { isEmpty }) }]);
     throw new WalletError(
       "unmined",
@@ -168,10 +165,27 @@ function createSend({ replicated, executeRequest, wallMs, log }: TransactOptions
     const signed = recorded.isGivenUp
       ? await addEmptyVersion(attempt, recorded.signed)
       : recorded.signed;
-    const mined = await attempt.wallets.wallet.send(signed);
-    if (mined === null) return raiseFee(attempt, signed);
+    const confirmed = await attempt.wallets.wallet.send(signed);
+    if (confirmed === null) return raiseFee(attempt, signed);
+    const mined = await requireLasting(attempt, signed, confirmed);
     return signed.some(({ hash, isEmpty }) => isEmpty && hash === mined.hash) ? null : mined;
   };
+}
+
+/** @throws UnconfirmedError while a reorganisation could change the outcome */
+async function requireLasting(
+  { wallets: { wallet }, outgoing: { data = "0x", isRepeatable } }: Attempt,
+  signed: Versions,
+  confirmed: Mined,
+): Promise<Mined> {
+  // The next leader could not send a transfer on another chain again, because it lacks that chain's endpoints.
+  const isRestorable = isRepeatable === true || (data === "0x" && wallet.chain === null);
+  const hasOneOutcome =
+    isRestorable && confirmed.succeeded && !signed.some(({ isEmpty }) => isEmpty);
+  if (hasOneOutcome || wallet.isDevelopmentChain) return confirmed;
+  const final = await wallet.readFinal(signed);
+  if (final === null) throw new UnconfirmedError(confirmed.hash, "finality");
+  return final;
 }
 
 function createRecorder(executeRequest: TransactOptions["executeRequest"]) {
@@ -192,23 +206,24 @@ function createRecorder(executeRequest: TransactOptions["executeRequest"]) {
 /** A transaction that was given up is held too, because the service would otherwise learn that it was never mined. */
 function requireNotHeld({ key, wallets, outgoing }: Attempt, { isHeld }: Recorded): void {
   if (!isHeld || outgoing.isRepeatable) return;
-  const summary = `held, because it may have been paid before the recovery: look at the transactions of ${wallets.wallet.address} since the backup, and if it is not among them, run \`dstack-cluster effects --release ${key.id}\``;
+  const summary = `held, because ${wallets.wallet.address} has sent transactions that this cluster does not know: if this payment is not among them, run \`dstack-cluster effects --release ${key.id}\``;
   throw new WalletError("held", summary);
 }
 
-function listRecorded(
+export function listRecorded(
   replicated: Pick<Replicated, "read">,
   service: string,
   { chain, hasSigned }: SharedWallet,
 ): Versions {
-  const transactions = replicated.read(({ system }, moment) =>
-    listTransactions<SignedTransaction>(system, moment.system, { service, chain }),
-  );
-  return transactions.flatMap(({ signed }) => signed.filter(hasSigned));
+  return replicated
+    .read(({ system }, moment) =>
+      listSigned<SignedTransaction>(system, moment.system, { service, chain }),
+    )
+    .filter(hasSigned);
 }
 
 /** The version that a replacement has to outbid. */
-function findHighestOffer(signed: Versions): SignedTransaction {
+export function findHighestOffer(signed: Versions): SignedTransaction {
   return signed.reduce((highest, version) =>
     BigInt(version.maxFeePerGas) >= BigInt(highest.maxFeePerGas) ? version : highest,
   );

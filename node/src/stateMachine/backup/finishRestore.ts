@@ -109,7 +109,7 @@ function* adaptService(
 
 function listGeneralNotes(
   transaction: Transaction,
-  { origin, keptUsers, renumbered, services: oldServices }: RestoreProgress,
+  { origin, keptUsers, renumbered, isDrill, services: oldServices }: RestoreProgress,
   services: readonly string[],
 ): readonly string[] {
   const missingServices = oldServices.filter((name) => !services.includes(name));
@@ -126,9 +126,11 @@ function listGeneralNotes(
     missingServices.length > 0 &&
       `This cluster does not run these services of the old one: ${missingServices.join(", ")}. Their data is restored, and is used once you add them to SERVICES.`,
     effectCount > 0 &&
-      `Effects that were pending at the time of the backup run again, with the same ids: ${effectCount}. If the old cluster finished one later, its receiver must recognize the id.`,
+      (isDrill
+        ? "This cluster has simulated quotes, so it holds all effects. To run those of a service, use `dstack-cluster effects --release NAME`."
+        : `Effects that were pending at the time of the backup run again, with the same ids: ${effectCount}. If the old cluster finished one later, its receiver must recognize the id.`),
     origin.recovery !== undefined &&
-      "If a service's wallet has sent transactions since the backup, the payments that the cluster would repeat are held. docs/reference/effects.md shows how to review them.",
+      "If a service's wallet has sent transactions since the backup, its payments are held. docs/reference/effects.md shows how to review them.",
     origin.contract !== null &&
       !origin.isSameContract &&
       "Unless this is a local cluster, services have other secrets and wallets here, because those derive from the app's key. Fund the new wallets, and give them the roles of the old ones. Only CVMs of the old app can spend from the old wallets, or open what the old secrets encrypted.",

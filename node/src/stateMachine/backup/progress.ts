@@ -34,6 +34,8 @@ export type RestorePlan = {
   readonly staged?: StagedPlan | undefined;
   /** Set by the member that has checked the signature of the backup's private state. Otherwise private records are refused. */
   readonly hasPrivateState?: true | undefined;
+  /** Set if a cluster with simulated quotes restores another cluster's backup. See framework/heldEffects.ts. */
+  readonly isDrill?: true | undefined;
   /** In a recovery, that of the backup's endorsement. */
   readonly keySource?: string;
 };

@@ -32,8 +32,6 @@ export type Admission = {
   readonly isAnonymous: boolean;
   /** At a later leader, the call waits while the service is larger than this; null for no limit. */
   readonly bytesMax: number | null;
-  /** Present only after a recovery. See framework/heldEffects.ts. */
-  readonly clearance?: number | undefined;
 };
 
 export type QueuedCall = {

@@ -64,15 +64,17 @@ test("the payments of queued calls are held, also on another chain, until root r
   const cluster = restart(await recover(old, await old.backUp()), { rootPassword: "secret" });
   cluster.execute(call);
   const effects = cluster.read(({ system }, moment) => listEffectsAfter("", system, moment.system));
-  const listHeld = () =>
+  const listHeld = (minedCount = 2) =>
     effects.map(({ id }) => {
-      const { body } = readResult(cluster.execute(request(["sent", id, 1, [], 5, 0, 2])));
+      const { body } = readResult(cluster.execute(request(["sent", id, 1, [], 5, 0, minedCount])));
       return JSON.parse(body).isHeld === true;
     });
   expect(() => cluster.execute(request(["release", null], app))).toThrow();
-  expect(listHeld()).toEqual([true, true, false]);
+  expect(listHeld()).toEqual([true, true, true]);
   cluster.execute(request(["release", effects[1]?.id ?? ""]));
-  expect(listHeld()).toEqual([true, false, false]);
+  expect(listHeld()).toEqual([true, false, true]);
   cluster.execute(request(["release", null]));
-  expect(listHeld()).toEqual([false, false, false]);
+  expect(listHeld()).toEqual([true, false, true]);
+  // Root has not reviewed the third nonce.
+  expect(listHeld(3)).toEqual([true, true, true]);
 });

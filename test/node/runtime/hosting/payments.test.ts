@@ -30,6 +30,7 @@ import { spender } from "../../../support/services/spender.ts";
 import { fixture } from "../../http/fixture.ts";
 
 const tenthOfEther = 10n ** 17n;
+const keptPrefix = "service/nonce/spender/kept/";
 const boot = { member: memberId(`0x${"1".repeat(40)}`), bootKey: bootKey("1".repeat(64)) };
 let anvil: Anvil;
 let rpc: Endpoint;
@@ -71,6 +72,7 @@ async function createLeader({
   confirmations = 1,
   homeChainId = 31_337,
   minedTimeoutMs = 50,
+  isDevelopmentChain = true,
 } = {}) {
   const wallet = createWallet(randomBytes(32));
   const keys = [wallet];
@@ -108,7 +110,10 @@ async function createLeader({
       current: async () => ({ secret: String(keys.length - 1), generation: keys.length - 1 }),
       former: async () => Object.keys(keys).slice(0, -1),
     },
-    shareWallet: (key) => open(keys[Number(key)] ?? expect.unreachable(), rpcUrls),
+    shareWallet: async (key) => ({
+      ...(await open(keys[Number(key)] ?? expect.unreachable(), rpcUrls)),
+      isDevelopmentChain,
+    }),
     within: (_service, run) => run(),
     outside: (run) => run(),
     log: { warn: (_fields, message) => void warnings.push(message) },
@@ -147,9 +152,15 @@ async function createLeader({
       duties.sweep({ ...boot, term: term(clock.term), mandate: mandate(1), isSelf: true });
       await duties.settled();
     },
-    listRecords(): Readonly<Record<string, string>> {
+    /** Leaves the state as a leader of 0.7.0 would, which keeps no transaction of a finished effect. */
+    async forgetKept(): Promise<void> {
+      const names = Object.keys(this.listRecords(keptPrefix));
+      const rows = names.map((key) => [key.slice(keptPrefix.length), null] as const);
+      await execute(toRequest(spender, ["kept", rows], { caller: null, idempotencyKey: null }));
+    },
+    listRecords(prefix = "service/sent/"): Readonly<Record<string, string>> {
       const records: Record<string, string> = {};
-      const interval = prefixInterval(toBytes("service/sent/"));
+      const interval = prefixInterval(toBytes(prefix));
       visitKeys(state[0].system, interval, state[1].system, ({ key, value }) => {
         records[key] = String(value);
         return true;
@@ -416,13 +427,18 @@ test("a payment that a reorganisation drops while it waits is sent again in the 
 type Leader = Awaited<ReturnType<typeof createLeader>>;
 
 /** Pays these amounts, and lets their effects end. */
-async function payAll(leader: Leader, amounts: readonly bigint[]): Promise<void> {
+async function payAndKeep(leader: Leader, amounts: readonly bigint[]): Promise<void> {
   await mine();
   for (const wei of amounts) await leader.pay(wei);
   await leader.attempt();
   await mine();
   await leader.attempt();
   expect((await leader.report()).effects).toEqual([]);
+}
+
+async function payAndForget(leader: Leader, amounts: readonly bigint[]): Promise<void> {
+  await payAndKeep(leader, amounts);
+  await leader.forgetKept();
 }
 
 const dropLastBlock = () => anvil.rpc("anvil_reorg", [1, []]);
@@ -434,9 +450,123 @@ async function attemptAndMine(leader: Leader, rounds: number): Promise<void> {
   }
 }
 
+const countKept = (leader: Leader) => Object.keys(leader.listRecords(keptPrefix)).length;
+/** anvil's final block is 64 behind its newest. */
+const mineUntilFinal = () => anvil.rpc("anvil_mine", [64]);
+
+test("dropped payments are sent again by a new leader, and are kept until they are final", async () => {
+  const leader = await createLeader({ isDevelopmentChain: false });
+  await payAndKeep(leader, [1n, 2n, 4n]);
+  await dropLastBlock();
+  leader.killLeader();
+  await leader.attempt();
+  expect((await leader.report()).wallets[0]?.pending).toHaveLength(3);
+  await attemptAndMine(leader, 2);
+  expect(await leader.received()).toBe(7n);
+  await leader.attempt();
+  expect(countKept(leader)).toBe(3);
+  await mineUntilFinal();
+  await leader.attempt(600_000);
+  expect([countKept(leader), await leader.received()]).toEqual([0, 7n]);
+});
+
+test("a dropped payment offers more if fees have risen, and no empty transaction takes its nonce", async () => {
+  const leader = await createLeader();
+  await payAndKeep(leader, [1n]);
+  await dropLastBlock();
+  await anvil.rpc("anvil_setNextBlockBaseFeePerGas", [`0x${(10n ** 11n).toString(16)}`]);
+  await mine();
+  await leader.pay(2n);
+  await attemptAndMine(leader, 4);
+  expect([await leader.received(), leader.listDropped()]).toEqual([3n, []]);
+  await mineUntilFinal();
+  await leader.attempt(600_000);
+  expect(countKept(leader)).toBe(0);
+});
+
+test("a dropped payment of a former wallet is sent again", async () => {
+  const leader = await createLeader();
+  await payAndKeep(leader, [1n]);
+  await dropLastBlock();
+  leader.rotateWallet();
+  await attemptAndMine(leader, 2);
+  expect(await leader.received()).toBe(1n);
+});
+
+test("an endpoint that does not report finality counts 128 blocks", async () => {
+  const plain: Endpoint = {
+    name: "plain",
+    call: (method, params) =>
+      params[0] === "finalized"
+        ? Promise.reject(new RpcRefusal(-32_602, "invalid block tag", null))
+        : rpc.call(method, params),
+  };
+  const leader = await createLeader({ endpoints: [plain] });
+  await payAndKeep(leader, [1n]);
+  for (const expected of [1, 0]) {
+    await mineUntilFinal();
+    await leader.attempt(600_000);
+    expect(countKept(leader)).toBe(expected);
+  }
+});
+
+test("a call of a contract waits for a final block without a failure, whatever one endpoint says", async () => {
+  const liar = alter("eth_getBlockByNumber", (block) => ({ ...block, number: "0xffffff" }));
+  const endpoints = [liar, slow, slow];
+  const leader = await createLeader({ endpoints, quorum: 2, isDevelopmentChain: false });
+  const to = `0x${"c0".repeat(20)}`;
+  await anvil.rpc("anvil_setCode", [to, "0x00"]);
+  const id = await leader.send("POST", "/spend", { to, value: "0", data: "0x01" });
+  await attemptAndMine(leader, 3);
+  expect((await leader.report()).effects).toMatchObject([{ id, lastError: null }]);
+  await mineUntilFinal();
+  await leader.attempt();
+  expect(await leader.outcomes()).toEqual({ [id]: "paid" });
+});
+
+test("a transfer on another chain, and one that was given up, wait for a final block", async () => {
+  const abroad = await createLeader({ homeChainId: 1, isDevelopmentChain: false });
+  const home = await createLeader({ isDevelopmentChain: false });
+  const [paid, givenUp] = [await abroad.pay(7n), await home.pay(7n)];
+  const attempt = async () => {
+    await Promise.all([abroad.attempt(), home.attempt()]);
+    return [await abroad.outcomes(), await home.outcomes()];
+  };
+  await attempt();
+  await home.giveUp(givenUp);
+  await attempt();
+  await mine();
+  expect(await attempt()).toEqual([{}, {}]);
+  await mineUntilFinal();
+  expect(await attempt()).toEqual([{ [paid]: "paid" }, { [givenUp]: "given up" }]);
+  expect(countKept(home)).toBe(0);
+});
+
+test("payments are held each time that the chain's nonce is ahead, until root releases them", async () => {
+  const leader = await createLeader();
+  const { address, isDevelopmentChain } = await leader.openWallet();
+  expect(isDevelopmentChain).toBe(true);
+  const release = (target: string) => leader.send("POST", "/@cluster/effects/release", { target });
+  await anvil.rpc("anvil_setNonce", [address, "0x1"]);
+  const [first] = [await leader.pay(1n), await leader.pay(2n)];
+  await attemptAndMine(leader, 2);
+  await release(first);
+  await anvil.rpc("anvil_setNonce", [address, "0x2"]);
+  await attemptAndMine(leader, 2);
+  expect((await leader.report()).effects).toMatchObject([{ isHeld: true }, { isHeld: true }]);
+  await release(first);
+  await attemptAndMine(leader, 2);
+  expect(await leader.received()).toBe(1n);
+  await release("spender");
+  await leader.pay(4n);
+  await release("spender");
+  await attemptAndMine(leader, 2);
+  expect(await leader.received()).toBe(5n);
+});
+
 test("a gap of several nonces is filled after a wait, with one warning for each, also by a new leader", async () => {
   const leader = await createLeader();
-  await payAll(leader, [1n, 2n, 4n]);
+  await payAndForget(leader, [1n, 2n, 4n]);
   await dropLastBlock();
   const [first, second] = [await leader.pay(8n), await leader.pay(16n)];
   await leader.attempt();
@@ -458,7 +588,7 @@ test("a gap is filled around the nonce of a pending effect, although the endpoin
     call: async (method, params) => (params[0] === withheld ? null : rpc.call(method, params)),
   };
   const leader = await createLeader({ endpoints: [withholding] });
-  await payAll(leader, [1n]);
+  await payAndForget(leader, [1n]);
   const id = await leader.pay(2n);
   await leader.attempt();
   withheld = JSON.parse(leader.listRecords()[`service/sent/${id}/1`] ?? "").at(-1).raw;
@@ -476,7 +606,7 @@ test("a gap is filled around the nonce of a pending effect, although the endpoin
 test("a dropped transaction that is pending again is not replaced, even if one endpoint denies it", async () => {
   const liar = alter("eth_getTransactionCount", () => "0x0");
   const leader = await createLeader({ endpoints: [liar, slow, slow], quorum: 2 });
-  await payAll(leader, [1n]);
+  await payAndForget(leader, [1n]);
   const block = await anvil.rpc<{ transactions: string[] }>("eth_getBlockByNumber", [
     "latest",
     false,
@@ -498,7 +628,7 @@ test("an empty transaction that offers too little is replaced after ten minutes"
   let tip: string | null = null;
   const endpoints = [alter("eth_maxPriorityFeePerGas", (real) => tip ?? real)];
   const leader = await createLeader({ endpoints });
-  await payAll(leader, [1n]);
+  await payAndForget(leader, [1n]);
   await dropLastBlock();
   await leader.pay(2n);
   await leader.attempt();
@@ -528,7 +658,7 @@ test("the coins of a former wallet do not take a pending payment's nonce, whatev
 
 test("no gap is filled during a restore, which may not have written a nonce's effect yet", async () => {
   const leader = await createLeader();
-  await payAll(leader, [1n]);
+  await payAndForget(leader, [1n]);
   await dropLastBlock();
   const [[store, moment], wallet] = [await leader.readState(), await leader.openWallet()];
   let progress: string | null = "{}";
@@ -552,7 +682,7 @@ test("no gap is filled during a restore, which may not have written a nonce's ef
 
 test("a gap in an empty wallet asks for funds, and is filled once they arrive", async () => {
   const leader = await createLeader();
-  await payAll(leader, [1n]);
+  await payAndForget(leader, [1n]);
   await dropLastBlock();
   await leader.fund(0n);
   await leader.pay(2n);
@@ -565,7 +695,7 @@ test("a gap in an empty wallet asks for funds, and is filled once they arrive", 
 
 test("a gap in a former wallet holds up neither its pending payment nor its coins", async () => {
   const leader = await createLeader();
-  await payAll(leader, [1n]);
+  await payAndForget(leader, [1n]);
   await leader.pay(2n);
   await leader.attempt();
   await anvil.rpc("anvil_dropAllTransactions");
@@ -576,7 +706,7 @@ test("a gap in a former wallet holds up neither its pending payment nor its coin
   expect(leader.listDropped()).toHaveLength(1);
 
   const other = await createLeader();
-  await payAll(other, [1n]);
+  await payAndForget(other, [1n]);
   await dropLastBlock();
   other.rotateWallet();
   await other.pay(4n);
@@ -622,7 +752,7 @@ test("a wallet's count needs a quorum, and waits for a pending transaction that 
   expect(await wallet.confirmCount(0)).toBe(1);
 });
 
-test("a release needs a known target and a recovery", async () => {
+test("a release needs a known target and a hold", async () => {
   const leader = await createLeader();
   const release = (target: string) => leader.send("POST", "/@cluster/effects/release", { target });
   for (const target of ["", "unknown", "0000000000000099-000001"])

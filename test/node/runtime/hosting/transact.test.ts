@@ -27,6 +27,8 @@ test("a transaction that the former wallet signed is replaced only by that walle
       raiseFee: vi.fn(async () => signed),
       signEmpty: () => expect.unreachable(),
       confirmCount: () => expect.unreachable(),
+      isDevelopmentChain: true,
+      readFinal: () => expect.unreachable(),
       fillNonce: () => expect.unreachable(),
       send: async () => null,
       hasSigned: ({ raw }) => isSignedBy(key, raw),
