@@ -46,11 +46,10 @@ export type ClusterUnderTest = {
   readonly nodes: readonly NodeUnderTest[];
   /** In the production shape, clients call these instead of the nodes. Otherwise there are none. */
   readonly sidecars: readonly NodeUnderTest[];
-  /** In the production shape: the chain behind the providers, and the members' `CONFIRMATIONS`. */
+  /** In the production shape: the chain behind the providers. */
   readonly trueChain: {
     readonly rpc: Endpoint;
     readonly contract: string;
-    readonly confirmations: number;
   } | null;
   /** The capabilities that this cluster lacks, each with a readable reason. */
   readonly unsupported: ReadonlyMap<Capability, string>;

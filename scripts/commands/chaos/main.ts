@@ -43,7 +43,7 @@ const productionShape: Backend = {
       ...options.nodeEnvironment,
       ...withinRateLimits(options.nodeCount),
       SERVICES: fileURLToPath(new URL("../../lab/chaos/payouts.ts", import.meta.url)),
-      // The faults revert up to three blocks, so some stay within the confirmations, and some go beyond.
+      // The faults revert up to five blocks, so some stay within the confirmations, and some go beyond.
       CONFIRMATIONS: "2",
     };
     const shape = { production: true, blockTimeSeconds: 1 };

@@ -2,24 +2,21 @@
 import { service, table, z } from "dstack-cluster/service";
 
 export const payouts = service("payouts", {
-  payouts: table(z.object({ status: z.enum(["pending", "paid", "not paid"]), block: z.int() })),
+  payouts: table(z.object({ status: z.enum(["pending", "paid", "not paid"]) })),
 });
 
 const pay = payouts.effect(
   "pay",
   z.string(),
   (to, { transact }) => transact({ to, value: "1" }),
-  (c) => {
-    const { succeeded, block } = c.result;
-    c.payouts.set(c.input, { status: succeeded ? "paid" : "not paid", block });
-  },
+  (c) => c.payouts.set(c.input, { status: c.result.succeeded ? "paid" : "not paid" }),
 );
 
 payouts.command("PUT /payouts/:to", {}, (c) => {
   const { to } = c.params;
   const known = c.payouts.get(to);
   if (known !== undefined) return known;
-  const row = { status: "pending", block: 0 } as const;
+  const row = { status: "pending" } as const;
   c.payouts.set(to, row);
   c.run(pay, to);
   return row;

@@ -69,7 +69,6 @@ export async function startProcesses(
       throw error;
     },
   );
-  const { CONFIRMATIONS: confirmations = "1" } = options.nodeEnvironment;
   const sidecars = app?.sidecars ?? [];
   const cluster = openProcesses(layout, inProcessSupervisor(started), () => undefined);
   return {
@@ -79,7 +78,6 @@ export async function startProcesses(
     trueChain: app && {
       rpc: createRpcEndpoint(started.rpcUrl, 0, rpcTimeoutMs),
       contract: started.deployment.contract,
-      confirmations: Number(confirmations),
     },
     workloads: null,
     unsupported: new Map([

@@ -8,7 +8,7 @@ import { z } from "zod";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
 import { decodeResult } from "../../../../node/src/lib/abiDecoding.ts";
 import { type ClusterUnderTest, unseen } from "../../clusterUnderTest.ts";
-import type { AnchoredWrite, ChainHistory, Payment, Revert } from "../judge/chainHistory.ts";
+import type { AnchoredWrite, ChainHistory, Payment, TimeSpan } from "../judge/chainHistory.ts";
 import { call } from "./call.ts";
 import type { StoreClientOptions } from "./storeClients.ts";
 
@@ -31,7 +31,7 @@ const retryMs = 500;
 const settleMs = 120_000;
 const oneEther = "0xde0b6b3a7640000";
 const latestAnchor = AbiFunction.fromAbi(membershipAbi, "latestAnchor");
-const rowSchema = z.object({ status: z.enum(["pending", "paid", "not paid"]), block: z.number() });
+const rowSchema = z.object({ status: z.enum(["pending", "paid", "not paid"]) });
 const walletsSchema = z.object({
   wallets: z.array(z.object({ service: z.string(), address: z.string() })),
 });
@@ -45,27 +45,22 @@ export function startChainClients(
   if (chain === null) return null;
   let deadlineMs = Number.POSITIVE_INFINITY;
   const client = { ...options, members, chain, hasTime: () => performance.now() < deadlineMs };
-  const reverts: Revert[] = [];
+  const reverts: TimeSpan[] = [];
   const paying = Array.from({ length: payerCount }, (_, payer) => keepPaying(client, payer));
   const anchoring = keepAnchoring(client);
   return {
     async revert(how, blocks) {
       const startedNs = options.nowNs();
-      const head = Number(await chain.rpc.call("eth_blockNumber", []));
       const depth = await cluster.chain.revert(how, blocks);
-      reverts.push({ startedNs, endedNs: options.nowNs(), head, depth });
+      reverts.push({ startedNs, endedNs: options.nowNs() });
       return depth;
     },
     async settled() {
       deadlineMs = performance.now() + settleMs;
       const rows = (await Promise.all(paying)).flat();
       const anchored = await anchoring;
-      const withBalances = rows.map(async (row) => {
-        const balance = await chain.rpc.call("eth_getBalance", [row.to, "latest"]);
-        return { ...row, received: Number(balance) };
-      });
-      const payments = await Promise.all(withBalances).catch(unseen);
-      return { payments, anchored, reverts, confirmations: chain.confirmations };
+      const payments = await awaitPayments(client, rows).catch(unseen);
+      return { payments, anchored, reverts };
     },
   };
 }
@@ -74,11 +69,10 @@ async function keepPaying(client: Client, payer: number): Promise<Omit<Payment, 
   const rows: Omit<Payment, "received">[] = [];
   while (!client.signal.aborted) {
     const to = `0xcafe${`${rows.length * payerCount + payer}`.padStart(36, "0")}`;
-    let row: z.infer<typeof rowSchema> = { status: "pending", block: 0 };
-    let isFunded = false;
+    let row: z.infer<typeof rowSchema> = { status: "pending" };
     while (row.status === "pending" && client.hasTime()) {
-      // Each payment funds the wallet again, because a reorganisation also undoes that.
-      if (!isFunded) isFunded = await fundWallet(client);
+      // A reorganisation also undoes the funding.
+      await fundWallet(client);
       row = (await send(client.random.pick(client.nodes), `PUT /payouts/${to}`, rowSchema)) ?? row;
       await delay(retryMs);
     }
@@ -87,14 +81,29 @@ async function keepPaying(client: Client, payer: number): Promise<Omit<Payment, 
   return rows;
 }
 
-async function fundWallet({ members, random, chain }: Client): Promise<boolean> {
+/** The leader may still have to send a payment again that the last reorganisation has dropped. */
+async function awaitPayments(
+  client: Client,
+  rows: readonly Omit<Payment, "received">[],
+): Promise<readonly Payment[]> {
+  for (;;) {
+    const payments = await Promise.all(
+      rows.map(async (row) => {
+        const balance = await client.chain.rpc.call("eth_getBalance", [row.to, "latest"]);
+        return { ...row, received: Number(balance) };
+      }),
+    );
+    if (payments.every(({ received }) => received > 0) || !client.hasTime()) return payments;
+    await fundWallet(client);
+    await delay(retryMs);
+  }
+}
+
+async function fundWallet({ members, random, chain }: Client): Promise<void> {
   const report = await send(random.pick(members), "GET /@cluster/effects", walletsSchema);
   const wallet = report?.wallets.find(({ service }) => service === "payouts");
-  if (wallet === undefined) return false;
-  return await chain.rpc.call("anvil_setBalance", [wallet.address, oneEther]).then(
-    () => true,
-    () => false,
-  );
+  if (wallet === undefined) return;
+  await chain.rpc.call("anvil_setBalance", [wallet.address, oneEther]).catch(() => undefined);
 }
 
 /** After the clients have stopped, it goes on until one more call is confirmed. */

@@ -59,7 +59,7 @@ async function restartWithoutProvider(
 
 const providerLies: Fault = {
   name: "provider-lies",
-  description: "an RPC provider lies, while reorgs drop one block, and then three",
+  description: "an RPC provider lies, while reorgs drop one, three and five blocks",
   needs: ["production"],
   nodesMin: 1,
   targets: ["all"],
@@ -69,7 +69,7 @@ const providerLies: Fault = {
   async inject({ testCluster: { cluster }, random, holdMs, revertBlocks }) {
     const provider = random.integer(1, providerCount);
     await cluster.setProvider(provider, "lies");
-    const depths = [1, 1, 3];
+    const depths = [1, 3, 5];
     for (const depth of depths) {
       await delay(holdMs / (depths.length + 1));
       await revertBlocks("reorg", depth);

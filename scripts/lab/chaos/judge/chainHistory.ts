@@ -5,20 +5,17 @@ import { type Findings, onlyViolations } from "./findings.ts";
 export type ChainHistory = {
   readonly payments: readonly Payment[] | Unobserved;
   readonly anchored: readonly AnchoredWrite[];
-  readonly reverts: readonly Revert[];
-  /** The members' `CONFIRMATIONS`. */
-  readonly confirmations: number;
+  readonly reverts: readonly TimeSpan[];
 };
 
 /** The service's last word on a payment of one wei, and what its receiver has at the end. */
 export type Payment = {
   readonly to: string;
   readonly status: "pending" | "paid" | "not paid";
-  readonly block: number;
   readonly received: number;
 };
 
-type TimeSpan = { readonly startedNs: number; readonly endedNs: number };
+export type TimeSpan = { readonly startedNs: number; readonly endedNs: number };
 
 export type AnchoredWrite = TimeSpan & {
   readonly isConfirmed: boolean;
@@ -28,21 +25,12 @@ export type AnchoredWrite = TimeSpan & {
   readonly anchorIndex: number | null;
 };
 
-/** One more block than `head` may have been mined just before it. */
-export type Revert = TimeSpan & { readonly head: number; readonly depth: number };
-
-export function checkPayments({ payments, reverts, confirmations }: ChainHistory): Findings {
+export function checkPayments({ payments }: ChainHistory): Findings {
   if ("unseen" in payments)
     return { violations: [], unknown: [`the chain could not be queried (${payments.unseen})`] };
-  // Only a revert that is deeper than the members expect may drop a payment that they have reported.
-  const mayBeDropped = (block: number) =>
-    reverts.some(
-      ({ head, depth }) =>
-        depth >= confirmations && block > head - depth && block <= head + 2 - confirmations,
-    );
   return onlyViolations(
-    payments.flatMap(({ to, status, block, received }) =>
-      status === "paid" && (received === 1 || (received === 0 && mayBeDropped(block)))
+    payments.flatMap(({ to, status, received }) =>
+      status === "paid" && received === 1
         ? []
         : `${to} has ${received} of 1 wei, and the service says "${status}"`,
     ),
