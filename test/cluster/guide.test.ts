@@ -296,15 +296,6 @@ test("version 0.4.0 hangs, and going back loses no acknowledged command", async 
   await expect.poll(() => mailedGuests, { timeout: patienceMs }).toContain("Eve");
 });
 
-test("version 0.5.0 would not find its rows, and is refused before a member restarts", async () => {
-  const code = readFileSync(join(project, "service.ts"), "utf8");
-  saveService(code.replace("{ upgrade:", '{ key: "elsewhere", upgrade:'));
-  await open(commit).ended;
-  await expect(openInRehearsal(ship.replace("0.2.0", "0.5.0")).ended).rejects.toThrow(
-    "would not find the rows of seats",
-  );
-});
-
 test("every block of the guide was used, and the rehearsal recorded no release in the project", async () => {
   expect([...unused].filter(({ language }) => !noBrowser || language !== "html")).toEqual([]);
   expect(await open("git status --porcelain").ended).toBe("");

@@ -1,0 +1,39 @@
+/** `deploy --release` compares a service's tables with those of the present release. */
+import { writeFileSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
+import { expect, test } from "vitest";
+import { readReleases, writeReleases } from "../../../../scripts/operations/release/records.ts";
+import { commitAll, runShell, writeManifest } from "../../../support/serviceProject.ts";
+import { useDeployBed } from "./bed/deployBed.ts";
+
+const bed = await useDeployBed();
+
+/** Makes the bed's folder a service's repository, in which 1.1.0 makes a table private. */
+async function recordServiceReleases(): Promise<void> {
+  const project = dirname(bed.record);
+  writeManifest(project);
+  writeFileSync(join(project, ".gitignore"), "deployment");
+  runShell(project, "git init --quiet");
+  const releases = (await readReleases(bed.record)).map((release, index) => {
+    const code = `import { service, table, z } from "${resolve("node/src/framework/service.ts")}";
+      export default service("shop", { seats: table(z.string(), { private: ${index === 1} }) });`;
+    writeFileSync(join(project, "service.ts"), code);
+    const service = { name: "shop", packageHash: "00".repeat(32) };
+    return { ...release, service, gitCommit: commitAll(project) };
+  });
+  await writeReleases(bed.record, releases);
+}
+
+test("an upgrade that makes a table private can be taken back only until it is finished", async () => {
+  await recordServiceReleases();
+  await bed.reset({ members: 0 });
+  await bed.deployFully([...bed.listCreationArguments(), "SERVICES=/app/service.ts"]);
+
+  bed.world.badRelease = { version: "1.1.0", defect: "crashes at the start", seed: 1 };
+  expect((await bed.deploy(["--release", "1.1.0"])).code).toBe(1);
+  await bed.deployFully(["--release", "1.0.0"]);
+
+  bed.world.badRelease = null;
+  await bed.deployFully(["--release", "1.1.0"]);
+  await bed.expectRefusal(["--release", "1.0.0"], "a private service stays private");
+});
