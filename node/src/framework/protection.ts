@@ -1,6 +1,7 @@
 /** What the loaded services add to the record of protection (stateMachine/owners/protection.ts). */
 import type { DeclaredProtection, DeclaredService } from "../stateMachine/owners/protection.ts";
-import { type Interval, prefixInterval, singleKey } from "../store/bytes.ts";
+import { toServiceKeys } from "../stateMachine/owners/rowKinds.ts";
+import { type Interval, prefixInterval, singleKey, subtract } from "../store/bytes.ts";
 import type { AnyService } from "./anyService.ts";
 import { hasPrivateFields } from "./privateTables.ts";
 import { fieldKey } from "./tables.ts";
@@ -8,11 +9,18 @@ import { declareLayout } from "./versions.ts";
 
 /** The state machine's options that protect these services' keys. */
 export function protectServices(services: readonly AnyService[]) {
-  return {
-    protection: declareProtection(services),
-    guarded: services.flatMap((service) => splitKeys(service).guarded),
-    unguarded: services.flatMap((service) => splitKeys(service).unguarded),
-  };
+  const unguarded = services.flatMap((service) => splitKeys(service).unguarded);
+  const guarded = services.flatMap((service): readonly Interval[] => {
+    const declared = splitKeys(service).guarded;
+    if (declared.length === 0) return [];
+    // Otherwise root could plant rows for a table that a later version declares.
+    const undeclared = unguarded.reduce(
+      (parts, open) => parts.flatMap((part) => subtract(part, open)),
+      [toServiceKeys(service.name)],
+    );
+    return [...declared, ...undeclared];
+  });
+  return { protection: declareProtection(services), guarded, unguarded };
 }
 
 export function declareProtection(services: readonly AnyService[]): DeclaredProtection {

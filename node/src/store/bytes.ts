@@ -46,3 +46,10 @@ export function enclose(a: Interval, b: Interval): Interval {
   const { to } = a.to === null || (b.to !== null && b.to < a.to) ? a : b;
   return { from, to };
 }
+
+/** The parts of an interval that lie outside another one, in order. */
+export function subtract(interval: Interval, { from, to }: Interval): readonly Interval[] {
+  if (intersect(interval, { from, to }) === null) return [interval];
+  const sides = [{ from: noBytes, to: from }, ...(to === null ? [] : [{ from: to, to: null }])];
+  return sides.flatMap((side) => intersect(interval, side) ?? []);
+}

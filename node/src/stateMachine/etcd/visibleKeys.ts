@@ -8,7 +8,7 @@
  *
  * Private keys are covered only by an interval that begins among them, and only their owner has the right to one.
  */
-import { type Interval, intersect, prefixInterval, toBytes } from "../../store/bytes.ts";
+import { type Interval, intersect, prefixInterval, subtract, toBytes } from "../../store/bytes.ts";
 import { isPrivateKey, privateKeys } from "../../store/privateKeys.ts";
 
 const internalName = "dstack-cluster";
@@ -25,12 +25,6 @@ export function visibleIntervals(interval: Interval): readonly Interval[] {
 export function findInternalIntervals(interval: Interval): readonly Interval[] {
   if (intersect(interval, internalKeys) === null) return [];
   return visibleIntervals(interval).flatMap((visible) => intersect(visible, internalKeys) ?? []);
-}
-
-function subtract(interval: Interval, { from, to }: Interval): readonly Interval[] {
-  if (intersect(interval, { from, to }) === null) return [interval];
-  const sides = [{ from: toBytes(""), to: from }, ...(to === null ? [] : [{ from: to, to: null }])];
-  return sides.flatMap((side) => intersect(interval, side) ?? []);
 }
 
 /**
