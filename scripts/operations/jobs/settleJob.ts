@@ -1,5 +1,6 @@
 /** Settles a job's reward with the members' signatures, which anybody may submit. */
 import { setTimeout as pause } from "node:timers/promises";
+import { RefusedError } from "../../../node/client/errors.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { setProgress } from "../../lib/progress.ts";
 import type { Market } from "../worker/market.ts";
@@ -77,7 +78,12 @@ async function waitForProof(market: Market, key: string): Promise<string> {
   setProgress("Waiting for the members to sign their decision");
   const deadlineMs = performance.now() + decisionTimeoutMs;
   for (;;) {
-    const proof = await market.proof(key);
+    const proof = await market.proof(key).catch((error: unknown) => {
+      // Only root gets a proof that a decision does not exist.
+      if (error instanceof RefusedError && [401, 403].includes(error.status))
+        return '{"held":null}';
+      throw error;
+    });
     const { held } = JSON.parse(proof) as { readonly held: unknown };
     if (held !== null || performance.now() > deadlineMs) return proof;
     await pause(pollMs);

@@ -106,7 +106,8 @@ export async function proof(
   if (release === null) throw overloaded("too many proof requests are already in progress");
   const signed = await dependencies.service.proof(key).finally(release);
   // Check again, because the proof may be for a later state, in which this caller may no longer read the key.
-  if (!isPublic) await requireReadable(dependencies, context, key);
+  // A proof of absence is not public: it has the hash of another key's name, against which guesses can be tested.
+  if (!isPublic || signed.proof.held === null) await requireReadable(dependencies, context, key);
   return dependencies.jobs(() => jsonResponse(toProofJson(signed)));
 }
 

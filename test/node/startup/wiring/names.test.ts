@@ -132,3 +132,19 @@ test("only root reads a guarded table whose key is among a user's own keys", asy
   expect((await anna("POST /v3/kv/put", toPut("shop/own"))).status).toBe(200);
   expect((await root("POST /v3/kv/range", toRange("shop/"))).body).toMatchObject({ count: "2" });
 });
+
+test("anyone gets the proof of a provable row, but no proof of absence with another key's hash", async () => {
+  const { root, stranger } = await serveClub();
+  await stranger("PUT /club/scores/bob");
+  const route = "GET /proof?key=dstack-cluster/club/scores/";
+  await until(async () => expect((await stranger(`${route}bob`)).status).toBe(200));
+  expect((await stranger(`${route}absent`)).status).toBe(401);
+  expect((await root(`${route}absent`)).body).toMatchObject({ held: null });
+});
+
+test("root cannot plant rows for a table that a later version will declare", async () => {
+  const { root } = await serveClub();
+  expect((await root("POST /v3/kv/put", toPut("dstack-cluster/club/later/a"))).text).toContain(
+    "written by its service alone",
+  );
+});
