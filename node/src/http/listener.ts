@@ -69,7 +69,7 @@ export function createRouteListener(app: Hono<Bindings>): ReturnType<typeof getR
   return getRequestListener(app.fetch, {
     errorHandler: (cause) => {
       const reason = cause instanceof Error ? cause.message : String(cause);
-      const message = `${reason}: expected a Host header with a name and an optional port, and a path that begins with "/"`;
+      const message = `${reason}: expected a Host header with a name and an optional port, and a path that begins with "/" and has no ".", ".." or backslash as a segment`;
       const error = new RequestError({ code: "request.malformed" }, message);
       const { status, type, body } = problemResponse(error);
       return new Response(body, { status, headers: { "content-type": type } });

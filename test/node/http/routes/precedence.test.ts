@@ -51,7 +51,7 @@ test("the router and the fast path choose the same route, whatever the order of 
   const sent = fc.array(literals, { minLength: 1, maxLength: 3 }).map(toPath);
   const property = fc.property(paths, sent, async (declared, path) => {
     const services = [serviceWithRoutes(declared)];
-    const chosen = await findChosenRoute(services, `/${path}?`);
+    const chosen = await findChosenRoute(services, `${path}?`);
     expect(await findChosenRoute([serviceWithRoutes(declared.toReversed())], path)).toBe(chosen);
     const request = { method: "POST", url: path, headers: { host: "a" } } as IncomingMessage;
     const hot = findHotCall(collectHotCalls(services), request);
@@ -131,12 +131,16 @@ test.each([
   ["GET /seats/", 400],
   ["GET /seats?q=caf%E9", 400],
   ["GET /seats?q=caf%C3%A9+100%", 200],
+  ["DELETE //tmp", 400],
+  ["DELETE ///tmp", 400],
   ["GET //seats", 200],
   ["GET /seats/a1/", 200],
 ])("%s responds with %i, and never runs another command", async (request, status) => {
   const hall = service("hall", {})
     .query("GET /seats", { query: z.object({ q: z.string().optional() }) }, () => 1)
     .query("GET /seats/:seat", () => 1)
+    .command("DELETE /tmp", () => 1)
+    .command("DELETE /:tenant/tmp", () => 1)
     .command("DELETE /seats", () => 1)
     .command("DELETE /seats/:seat", () => 1)
     .command("PUT /rooms/:room", () => 1)
