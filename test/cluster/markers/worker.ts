@@ -6,8 +6,6 @@ import { signCall, signerAddress } from "../../../node/src/services/signed.ts";
 import type { Domain } from "../../../node/src/services/typedCall.ts";
 import { type Caller, sendHttp } from "./exchange.ts";
 
-export type Worker = Awaited<ReturnType<typeof registerWorker>>;
-
 export async function registerWorker(caller: Caller, domain: Domain) {
   const key = `0x${randomBytes(32).toString("hex")}`;
   let nonce = Date.now();

@@ -35,6 +35,7 @@ function createReporter(anchorIndex: number | null) {
   const anchor = anchorIndex === null ? null : { index: anchorIndex };
   const member: Partial<Member> = {
     runner: { replica: () => replica } as Member["runner"],
+    writesOnOneMachine: () => false,
     unrecordedSinceMs: () => 0,
     isCaughtUp: () => replica.status === "normal",
     replicated: {

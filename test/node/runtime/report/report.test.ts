@@ -73,6 +73,7 @@ function createNodeState(
   for (const { tokenId } of all) names.add(tokenId, `node${tokenId}`);
   const member: Partial<Member> = {
     runner: { replica: () => replica } as Member["runner"],
+    writesOnOneMachine: () => false,
     unrecordedSinceMs: () => 0,
     files: { integrity: () => ({ missingValues: 0 }) } as Member["files"],
     isCaughtUp: () => replica.status === "normal",
