@@ -47,7 +47,7 @@ export function executeCommand(
     const refuse = createRefuse(service, call, params);
     const inputs = parseInputs(call, { query, body: resolved.body });
     const request = { params, caller, refuse, sent, query: inputs.query, body: inputs.body };
-    return encodeResult(call.run(Object.assign(context, request)), `${service.name}: ${route}`);
+    return encodeResult(call.run(Object.assign(context, request)), route);
   }
   if (command[0] === "report") {
     const [, name, input] = command;

@@ -9,6 +9,7 @@ function createCluster(result: unknown) {
   shop
     .query("GET /result", () => result)
     .query("GET /table", ({ rows }) => rows)
+    .query("GET /entries", ({ rows }) => rows.entries())
     .query("GET /size", ({ rows }) => rows.size)
     .command("POST /result", ({ rows }) => {
       rows.set("a", 1);
@@ -35,8 +36,11 @@ test.each([
   expect(cluster.call("GET /size").body).toBe(0);
 });
 
-test("a query cannot return its table", () => {
-  expect(() => createCluster(1).call("GET /table")).toThrow("which JSON cannot hold");
+test("a query cannot return its table, or an iterator over its rows", () => {
+  const cluster = createCluster(1);
+  cluster.call("POST /row");
+  expect(() => cluster.call("GET /table")).toThrow("which JSON cannot hold");
+  expect(() => cluster.call("GET /entries")).toThrow("returned an iterator");
 });
 
 test("a test gets a query's result as a client does", () => {

@@ -103,6 +103,11 @@ test.each([
   expect(() => inMemory([shop])).toThrow(`shop: ${route} is a route of the node`);
 });
 
+test("a test cannot pass an empty parameter either", () => {
+  const cluster = inMemory([service("hall", {}).command("PUT /seats/:seat", () => 1)]);
+  expect(() => cluster.call("PUT /seats/:seat", { params: { seat: "" } })).toThrow("empty");
+});
+
 test("a service gets the paths beside etcd's, and etcd keeps its own", async () => {
   const shop = service("shop", {})
     .query("POST /v3/:first/:second", { body: z.unknown() }, () => "any")
@@ -133,6 +138,8 @@ test.each([
   ["GET /seats?q=caf%C3%A9+100%", 200],
   ["DELETE //tmp", 400],
   ["DELETE ///tmp", 400],
+  ["PUT /rooms/", 400],
+  ["PATCH /seats//a1", 400],
   ["GET //seats", 200],
   ["GET /seats/a1/", 200],
 ])("%s responds with %i, and never runs another command", async (request, status) => {
