@@ -216,6 +216,12 @@ test("verify and doctor report no permissions, another OS image, root scripts an
     ),
   );
 
+  await fetch(`${values.PCCS_URL}/faults`, { method: "POST", body: '["early-out-of-date"]' });
+  const doctor = await tryInProcess(["doctor", ...files, "--timeout", "60"]);
+  expect(doctor.stdout).toMatch(/^warning +node3: Intel's updates +its machine falls below /m);
+  for (const { found, remedy } of warnings) expect(doctor.stdout).toContain(`${found}; ${remedy}`);
+  expect(doctor.stdout).not.toMatch(/^ok +compose hash/m);
+
   const root = ["--root", verify.machines.attestationRoot];
   const connectArgs = [contract, "--rpc", rpcUrl, ...root, "--port", `${await freePort()}`];
   expectExit(await tryCli(["connect", ...connectArgs]), 1, "there is no ROOT_PASSWORD");
@@ -229,12 +235,6 @@ test("verify and doctor report no permissions, another OS image, root scripts an
     1,
     "the password was not sent",
   );
-
-  await fetch(`${values.PCCS_URL}/faults`, { method: "POST", body: '["early-out-of-date"]' });
-  const doctor = await tryInProcess(["doctor", ...files, "--timeout", "60"]);
-  expect(doctor.stdout).toMatch(/^warning +node3: Intel's updates +its machine falls below /m);
-  for (const { found, remedy } of warnings) expect(doctor.stdout).toContain(`${found}; ${remedy}`);
-  expect(doctor.stdout).not.toMatch(/^ok +compose hash/m);
 }, 600_000);
 
 test("connect --strict serves only while the cluster has no weakness, and an outage is none", async () => {

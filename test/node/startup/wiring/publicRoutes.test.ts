@@ -106,15 +106,9 @@ test("no spelling of a path, no upgrade and no HTTP/2 leads to another route", a
   const { node, url } = await servePublic({ ROOT_PASSWORD: "" });
   const get = (target: string, headers = "connection: close") =>
     sendRaw(node, `GET ${target} HTTP/1.0\r\nhost: a\r\n${headers}\r\n\r\n`);
-  const targets = [
-    "/status/../log",
-    "/status/%2e%2e/log",
-    "/status\\..\\log",
-    "//log",
-    "http://a/log",
-    "/items/%61ll",
-    "/items/all/",
-  ];
+  for (const target of ["/status/../log", "/status/%2e%2e/log", "/status\\..\\log"])
+    expect(await get(target), target).toMatch(/^HTTP\/1.1 400/);
+  const targets = ["//log", "http://a/log", "/items/%61ll", "/items/all/"];
   for (const target of targets) expect(await get(target), target).toMatch(/^HTTP\/1.1 404/);
   const upgrade = `connection: upgrade\r\nupgrade: websocket\r\nsec-websocket-version: 13\r\nsec-websocket-key: ${btoa("k".repeat(16))}`;
   expect(await get(livePath, upgrade)).toMatch(/^HTTP\/1.1 404/);
