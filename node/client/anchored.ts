@@ -64,7 +64,10 @@ function checkInput(route: string, { anchored, idempotencyKey }: CallInput): voi
 async function sendOnce(connection: Connection, route: string, input: CallInput) {
   const { url: member } = connection.members.next();
   const body = JSON.stringify(input.body ?? {});
-  const { signal, clear } = createTimeout(input.timeoutMs ?? connection.timeoutMs, input.signal);
+  const { signal, clear } = createTimeout(
+    input.timeoutMs ?? connection.onceTimeoutMs,
+    input.signal,
+  );
   let isSent = false;
   try {
     const token = await runUntilAborted(signal, connection.token);

@@ -31,7 +31,7 @@ export type ClientOptions = {
   readonly members: readonly string[];
   /** A token from `login`. Tokens expire, so you can pass a function instead, which is called before each attempt. */
   readonly token?: string | (() => string | Promise<string>);
-  /** The default timeout for a call, including all retries and backoff. The default is 30 s. */
+  /** The default timeout for a call, including all retries and backoff. The default is 30 s, and 65 s for anchored calls. */
   readonly timeoutMs?: number;
   /** Replaces the platform's `fetch`, for example to pin certificates. */
   readonly fetch?: typeof fetch;
@@ -131,7 +131,16 @@ export function createClient(options: ClientOptions): Cluster {
   const send = oblivious
     ? createObliviousSender({ members, fetch, check }, nowMs)
     : (member: string, path: string, init: RequestInit) => fetch(`${member}${path}`, init);
-  const connection: Connection = { members, discover, send, token: getToken, timeoutMs };
+  // A member ends an anchored call after 60 s, and two blocks of Ethereum can take most of that.
+  const onceTimeoutMs = options.timeoutMs ?? 65_000;
+  const connection: Connection = {
+    members,
+    discover,
+    send,
+    token: getToken,
+    timeoutMs,
+    onceTimeoutMs,
+  };
   const service = {
     async call(route: string, args: CallInput = {}) {
       if (args.anchored === undefined)

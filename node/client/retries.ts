@@ -29,6 +29,8 @@ export type Connection = {
   readonly token: () => string | undefined | Promise<string | undefined>;
   /** The default, for calls without their own timeout. */
   readonly timeoutMs: number;
+  /** The default for an anchored call or a raw route's write, which is sent only once. */
+  readonly onceTimeoutMs: number;
 };
 
 /** @param path including the query */
@@ -61,12 +63,13 @@ const keyUnsupported = "idempotency.unsupported";
 export async function callWithRetries<Result>(
   connection: Connection,
   firstRequest: Request,
-  { signal, timeoutMs = connection.timeoutMs }: CallOptions,
+  { signal, timeoutMs: ownTimeoutMs }: CallOptions,
   read: (response: Response, member: string) => Result | Promise<Result>,
 ): Promise<Result> {
   let request = firstRequest;
   let { idempotencyKey } = request;
-  const timeout = createTimeout(timeoutMs, signal);
+  let timeoutMs = ownTimeoutMs ?? connection.timeoutMs;
+  let timeout = createTimeout(timeoutMs, signal);
   let outcome: Outcome = "definite";
   let [cause, pauseMs]: [unknown, number] = [undefined, 0];
   const reasons = new Map<string, string>();
@@ -110,6 +113,11 @@ export async function callWithRetries<Result>(
         // Only members know that a route is raw or anchored, and so takes no key.
         idempotencyKey = null;
         request = { ...request, kind: "write", idempotencyKey };
+        if (ownTimeoutMs === undefined && connection.onceTimeoutMs > timeoutMs) {
+          timeout.clear();
+          timeoutMs = connection.onceTimeoutMs;
+          timeout = createTimeout(timeoutMs, signal);
+        }
         continue;
       }
       if (request.kind !== "read" && attemptResult.outcome === "indefinite") outcome = "indefinite";

@@ -59,7 +59,7 @@ test.each([silent, unreachable])("a write without a response is not repeated", a
   vi.useFakeTimers();
   const { members, swap } = connect(respond);
   const error = swap().catch((thrown: unknown) => thrown);
-  await vi.advanceTimersByTimeAsync(30_000);
+  await vi.advanceTimersByTimeAsync(65_000);
   expect(await error).toMatchObject({ name: "UnansweredError", outcome: "indefinite" });
   expect(members.order()).toEqual([a]);
 });

@@ -20,7 +20,7 @@ async function call(route: `${string} /${string}`, respond: () => Response | Pro
   const members = stubMembers({ [a]: [respond], [b]: [done] });
   const service = createClient({ members: [a, b], fetch: members.fetch }).service();
   const pending = service.call(route).catch((error: unknown) => error);
-  await vi.advanceTimersByTimeAsync(30_000);
+  await vi.advanceTimersByTimeAsync(65_000);
   return { result: await pending, order: members.order(), key: members.asked[0]?.key };
 }
 
@@ -120,6 +120,19 @@ test("the caller's own key is never dropped, because its repetition would run ag
     outcome: "definite",
     problem: { code: "idempotency.unsupported" },
   });
+});
+
+test.each([
+  [{}, { done: true }],
+  [{ timeoutMs: 30_000 }, { outcome: "indefinite" }],
+])("with the options %j, an anchored command that takes 45 s gives %j", async (options, result) => {
+  vi.useFakeTimers();
+  const slow = () => new Promise<Response>((resolve) => setTimeout(() => resolve(done()), 45_000));
+  const { fetch } = stubMembers({ [a]: [keyRefused, "timeoutMs" in options ? silent : slow] });
+  const service = createClient({ members: [a], fetch, ...options }).service();
+  const pending = service.call("POST /draw").catch((error: unknown) => error);
+  await vi.advanceTimersByTimeAsync(45_001);
+  expect(await pending).toMatchObject(result);
 });
 
 test("a command that may have run with its key is not sent without it", async () => {
