@@ -142,7 +142,10 @@ async function expectRootRefused(): Promise<void> {
   await expect(runCommand("shares", "services/vault", "--drop", "all", "--yes")).rejects.toThrow(
     "permit",
   );
-  await expect(runCommand("restore", backupFile)).rejects.toThrow(/empty|ALLOW_RESTORE/);
+  const signers = ["--rpc", cluster.rpcUrl, "--contract", cluster.contracts.membership];
+  await expect(runCommand("restore", backupFile, ...signers)).rejects.toThrow(
+    /empty|ALLOW_RESTORE/,
+  );
 }
 
 async function saveDisks(name: string): Promise<void> {
