@@ -142,7 +142,7 @@ async function expectRootRefused(): Promise<void> {
   await expect(runCommand("shares", "services/vault", "--drop", "all", "--yes")).rejects.toThrow(
     "permit",
   );
-  const signers = ["--rpc", cluster.rpcUrl, "--contract", cluster.contracts.membership];
+  const signers = ["--rpc", cluster.rpcUrl, "--contract", cluster.contracts.contract];
   await expect(runCommand("restore", backupFile, ...signers)).rejects.toThrow(
     /empty|ALLOW_RESTORE/,
   );
