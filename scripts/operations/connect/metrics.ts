@@ -6,7 +6,7 @@
  * to its enclave, and no quorum has to pass. A path never leads to another member.
  */
 import { createServer, type IncomingMessage, type Server } from "node:http";
-import { isFromForeignPage } from "../../../node/src/http/message/foreignPages.ts";
+import { isFromForeignPage } from "../../../node/src/http/message/pageOrigin.ts";
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
 import { get } from "../../clusterAccess/request.ts";
 import { PinMismatchError } from "../../clusterAccess/tls.ts";

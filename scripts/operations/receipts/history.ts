@@ -5,8 +5,8 @@
  * from a checkpoint of any earlier cluster. So the clusters form a tree, and only the path to the newest one is kept.
  */
 import { isNewestLog } from "../../../node/src/consensus/state/beginning.ts";
-import { noLogRoot } from "../../../node/src/runtime/backup/format.ts";
 import type { Certified } from "../../../node/src/runtime/proofs/certified.ts";
+import { noLogRoot } from "../../../node/src/runtime/proofs/certified.ts";
 import { sha256Chain } from "../../../node/src/storage/digest.ts";
 import {
   type CertificateVerdict,

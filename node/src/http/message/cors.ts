@@ -16,6 +16,7 @@ import { quoted } from "../../errors.ts";
 import type { NodeApi } from "../../runtime/nodeApi.ts";
 import { getConnection } from "../streamSocket.ts";
 import { findTunnel } from "../tunnelProtocol.ts";
+import { getScheme } from "./pageOrigin.ts";
 import { RequestError } from "./problem.ts";
 
 const allowOriginHeader = "access-control-allow-origin";
@@ -76,12 +77,6 @@ function isOwnOrigin(
   const isAddress = host === "localhost" || isIP(host) !== 0;
   if (isAddress && origin === `${getScheme(request)}://${request.headers.host}`) return true;
   return origin === service.status().node.endpoint;
-}
-
-/** The scheme that the client has used. A browser reaches `connect` over plain HTTP. */
-export function getScheme({ socket }: IncomingMessage): string {
-  const connection = getConnection(socket);
-  return connection instanceof TLSSocket && findTunnel(connection) === null ? "https" : "http";
 }
 
 /** @returns why a request that would change something is refused; null if it is not */

@@ -113,9 +113,6 @@ const rescueSchema = z.object({
 });
 export type Rescue = Readonly<z.output<typeof rescueSchema>>;
 
-/** The `logRoot` of a rescue. Its state may have entries after the checkpoint's index. */
-export const noLogRoot = `0x${"0".repeat(64)}` as const;
-
 export function describeRescue(
   { chainId, contract, checkpoint }: Certified,
   logEnd: Pick<Rescue, "term" | "index">,

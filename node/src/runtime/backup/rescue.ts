@@ -15,9 +15,10 @@ import { CallError } from "../calls/calls.ts";
 import { clientWork } from "../lib/clientWork.ts";
 import type { ChainView } from "../ports.ts";
 import { toPrefixedHex } from "../proofs/certificates.ts";
+import { noLogRoot } from "../proofs/certified.ts";
 import type { RebuiltState } from "../state/rebuildState.ts";
 import type { Replicated } from "../state/replicated.ts";
-import { type BackupHeader, describeRescue, noLogRoot } from "./format.ts";
+import { type BackupHeader, describeRescue } from "./format.ts";
 import { describeContract, type LastSigned } from "./lastSigned.ts";
 import { listKeys, type SignedState } from "./signedState.ts";
 

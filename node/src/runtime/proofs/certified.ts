@@ -41,3 +41,6 @@ function isAscending(signatures: readonly { readonly slot: number }[]): boolean 
     ({ slot }, index) => index === 0 || slot > (signatures[index - 1]?.slot ?? slot),
   );
 }
+
+/** The `logRoot` of a rescue (backup/rescue.ts). Its state may have entries after the checkpoint's index. */
+export const noLogRoot = `0x${"0".repeat(64)}` as const;

@@ -5,9 +5,10 @@ import type { Body, Entry } from "../../../../node/src/consensus/state/entry.ts"
 import { noHash } from "../../../../node/src/consensus/state/ids.ts";
 import { boot } from "../../../../node/src/consensus/state/replica.ts";
 import type { Snapshot } from "../../../../node/src/consensus/state/snapshot.ts";
-import { type BackupHeader, noLogRoot } from "../../../../node/src/runtime/backup/format.ts";
+import type { BackupHeader } from "../../../../node/src/runtime/backup/format.ts";
 import { listRescuedState } from "../../../../node/src/runtime/backup/rescue.ts";
 import type { ChainView } from "../../../../node/src/runtime/ports.ts";
+import { noLogRoot } from "../../../../node/src/runtime/proofs/certified.ts";
 import {
   type CommitEvents,
   createReplicated,

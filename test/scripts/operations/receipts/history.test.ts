@@ -1,6 +1,7 @@
 /** Receipts, proofs and backups from before a recovery. */
 import { expect, test } from "vitest";
-import { type BackupHeader, noLogRoot } from "../../../../node/src/runtime/backup/format.ts";
+import type { BackupHeader } from "../../../../node/src/runtime/backup/format.ts";
+import { noLogRoot } from "../../../../node/src/runtime/proofs/certified.ts";
 import { checkSigners } from "../../../../scripts/operations/backup/signers.ts";
 import { verifyProof } from "../../../../scripts/operations/receipts/proof.ts";
 import { formatVerdict } from "../../../../scripts/operations/receipts/report.ts";
