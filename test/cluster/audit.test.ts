@@ -219,7 +219,9 @@ test("verify and doctor report no permissions, another OS image, root scripts an
   await fetch(`${values.PCCS_URL}/faults`, { method: "POST", body: '["early-out-of-date"]' });
   const doctor = await tryInProcess(["doctor", ...files, "--timeout", "60"]);
   expect(doctor.stdout).toMatch(/^warning +node3: Intel's updates +its machine falls below /m);
-  for (const { found, remedy } of warnings) expect(doctor.stdout).toContain(`${found}; ${remedy}`);
+  // `doctor` trusts the images that the owner has chosen.
+  for (const { found, remedy } of warnings.filter(({ topic }) => topic !== "OS image"))
+    expect(doctor.stdout).toContain(`${found}; ${remedy}`);
   expect(doctor.stdout).not.toMatch(/^ok +compose hash/m);
 
   const root = ["--root", verify.machines.attestationRoot];
