@@ -251,8 +251,8 @@ test("version 0.2.0 gets an API key, which no file has and no stranger sees", as
   const asStranger = { headers: { "content-type": "application/json" } };
   // First, because the load soon pushes the key's entry out of the newest page.
   const log = await (await call("/log?limit=1000", asStranger)).text();
-  expect(log).toContain("mailer");
-  expect(log).not.toContain(apiKey);
+  expect(log).toContain('"put":"…"');
+  for (const secret of ["mailer", apiKey]) expect(log).not.toContain(secret);
   const body = JSON.stringify({ url, apiKey: "other" });
   expect((await call("/mailer", { ...asStranger, method: "PUT", body })).status).toBe(401);
   expect(await open(`grep -rl ${apiKey} --exclude-dir node_modules . || true`).ended).toBe("");
