@@ -55,13 +55,13 @@ function writeUntilSnapshotsDiffer(stage: Stage): number {
       assert.equal(stage.increment(a, 1), value);
     }
   };
-  writeTo(2);
+  writeTo(1);
   const heal = stage.part([b], [a, c]);
-  writeTo(6);
+  writeTo(5);
   heal();
   const { commitIndex } = stage.process(a).replica();
   stage.until("B catches up", () => stage.process(b).replica().commitIndex >= commitIndex);
-  writeTo(10);
+  writeTo(9);
   assert.ok(
     snapshotAt(b) > 0 && snapshotAt(a) > snapshotAt(b),
     `${snapshotAt(a)} ${snapshotAt(b)}`,
