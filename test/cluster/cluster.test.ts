@@ -6,7 +6,8 @@ import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import { toggleValueMask } from "../../node/src/storage/storeFiles/valueMask.ts";
 import { toBytes } from "../../node/src/store/bytes.ts";
 import { versionAt } from "../../node/src/store/keyspace.ts";
 import { decodeStore } from "../../node/src/store/snapshot.ts";
@@ -17,6 +18,7 @@ import { getJson, increment, startLoad } from "../support/clients.ts";
 import { leaderPosition, useCluster } from "../support/cluster.ts";
 import { watchCounter } from "../support/counter.ts";
 import { readManifest } from "../support/manifests.ts";
+import { patienceMs } from "../support/patience.ts";
 
 // On a slow machine the leader may change at any time, and an election may take long.
 const cluster = useCluster({ nodeEnvironment: { CALL_MS_MAX: "60000" } });
@@ -99,7 +101,11 @@ test.for([
   ["has a flipped bit", (file: string, offset: number) => flipBit(file, offset)],
   ["is deleted", (file: string) => rmSync(file)],
 ] as const)("a value file that %s is repaired from the other members", async ([, damage]) => {
-  const { value } = large[0] ?? expect.fail();
+  const { key, value: plain } = large[0] ?? expect.fail();
+  const proof = () => getJson<{ held: { salt: string } }>(`${url(0)}/proof?key=${key}`);
+  const { held } = await vi.waitFor(proof, patienceMs);
+  const salt = Buffer.from(held.salt.replace(/^0x/, ""), "hex");
+  const value = Buffer.from(toggleValueMask(Buffer.concat([salt, plain]))).subarray(salt.length);
   let [file, offset] = ["", -1];
   const follower = await restartFollower(async (disk) => {
     const files = (readManifest(disk)?.values ?? []).map(({ name }) => join(disk, name));
