@@ -52,15 +52,10 @@ test("a dead webhook stops only its service, and root drops its effects", async 
   expect((await runAsRoot(cluster, "shares")).stdout).toMatch(
     /services\/dead-hook +2\.0 MB +2\.1 MB +9\d % +default +effects/,
   );
-  const dropped = await runAsRoot(
-    cluster,
-    "shares",
-    "services/dead-hook",
-    "--drop",
-    "effects",
-    "--yes",
-  );
-  expect(dropped.stdout).toContain("Freed 2.0 MB");
+  const owner = "services/dead-hook";
+  await runCli(["permit-drop", owner, "effects", "--number", "1", "--yes", ...locate()]);
+  const drop = () => runAsRoot(cluster, "shares", owner, "--drop", "effects", "--yes");
+  await expect.poll(async () => (await drop()).stdout, patience).toContain("Freed 2.0 MB");
   await order();
 });
 
