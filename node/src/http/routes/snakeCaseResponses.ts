@@ -33,10 +33,13 @@ const itemsPerStep = 10;
 
 export const usesSnakeCase = ({ name }: AnyService): boolean => snakeCaseServices.has(name);
 
+export function servesEarlierSystems({ alias, declared }: Endpoint): boolean {
+  return declared ? usesSnakeCase(declared.definition) : alias !== undefined;
+}
+
 export function withSnakeCase(endpoint: Endpoint): Endpoint {
-  const { alias, declared, handle } = endpoint;
-  const applies = declared ? usesSnakeCase(declared.definition) : alias !== undefined;
-  if (!applies) return endpoint;
+  const { handle } = endpoint;
+  if (!servesEarlierSystems(endpoint)) return endpoint;
   return { ...endpoint, handle: async (...args) => addSnakeCase(await handle(...args)) };
 }
 
