@@ -4,7 +4,8 @@ import { join, resolve } from "node:path";
 import { expect, test } from "vitest";
 import { createViemActions } from "../../../scripts/lib/viem.ts";
 import { startAppAgent } from "../../../scripts/local/app/agent.ts";
-import { readDeployment } from "../../../scripts/operations/deploy/deployment.ts";
+import { fileNames, readDeployment } from "../../../scripts/operations/deploy/deployment.ts";
+import { readSecret } from "../../../scripts/operations/provision/defaults.ts";
 import { expectExit } from "../../support/expectExit.ts";
 import { runInProcess } from "../../support/inProcess.ts";
 import { freePort } from "../../support/processes.ts";
@@ -51,22 +52,33 @@ async function setUpVault({ cvms, dir, rpc, operator }: Operator, { contract, co
   };
 }
 
-async function setUpService({ cvms, call }: Operator, { rpc, send }: Owner) {
+async function setUpService({ cvms, call, dir }: Operator, { rpc, send }: Owner) {
   const post = async (path: string, body: object) => {
     const response = await call(cvms.all.at(-1) ?? expect.fail(), `/treasury/${path}`, body);
     expect(response.ok, await response.clone().text()).toBe(true);
-    return (await response.json()) as { value: string | null };
+    return (await response.json()) as { value: string | null; id: string };
   };
   const read = async (name: string) => (await post("read", { name })).value;
   await post("open", {});
   await expect.poll(() => read("wallet"), patience).toMatch(/^0x/);
   await send({ to: await read("wallet"), value: "0xde0b6b3a7640000" });
   const readPaid = () => createViemActions(rpc).getBalance({ address: payee });
+  async function release(target: string): Promise<void> {
+    const cvm = cvms.all.at(-1) ?? expect.fail();
+    const password = readSecret(dir, fileNames.rootPassword);
+    const login = await call(cvm, "/v3/auth/authenticate", { name: "root", password });
+    const { token: authorization } = JSON.parse(await login.text());
+    const request = () => call(cvm, "/@cluster/effects/release", { target }, { authorization });
+    // The hold begins when the leader first tries the payment.
+    await expect.poll(async () => (await request()).status, patience).toBe(200);
+  }
   return {
     read: () => read("plan"),
     write: (value: string) => post("write", { name: "plan", value }),
     async pay(totalWei: bigint): Promise<void> {
-      await post("pay", { to: payee, value: "1" });
+      const { id } = await post("pay", { to: payee, value: "1" });
+      // The backup lacks the first payment, so a recovered cluster holds the later ones.
+      if (totalWei > 1n) await release(id);
       await expect.poll(readPaid, patience).toBe(totalWei);
     },
   };
