@@ -1,10 +1,11 @@
 /**
  * Decides which table a watch has selected. A stream sends every change of that table, so a handler must return the table
- * itself. A copy with fewer rows would hide the other rows from the first event, and not from the later ones.
+ * itself, or its `under(owner)`. A copy with fewer rows would hide the other rows from the first event, and not from the
+ * later ones.
  */
 import type { Bytes } from "../store/bytes.ts";
 import type { AnyService, Call } from "./anyService.ts";
-import { type Field, fieldKey, type Rows } from "./tables.ts";
+import { type Field, fieldKey, type Rows, type TableRows, toOwnerPrefix } from "./tables.ts";
 
 export type WatchedTable = {
   /** The prefix of the table's keys. */
@@ -30,7 +31,7 @@ export function changesOnly<Row>(table: Rows<Row>): Rows<Row> {
 /**
  * @param tables the service's fields, by their names
  * @param runHandler calls the watch's handler with those
- * @throws Error unless the handler returns one of them that is a table
+ * @throws Error unless the handler returns one of them that is a table, or an owner's part of it
  */
 export function selectWatchedTable(
   definition: AnyService,
@@ -38,19 +39,23 @@ export function selectWatchedTable(
   tables: object,
   runHandler: () => unknown,
 ): WatchedTable {
-  const accessors: readonly [name: string, rows: Rows<unknown>][] = Object.entries(tables);
-  // A handler must not narrow a table by replacing its functions either.
-  for (const [, rows] of accessors) Object.freeze(rows);
+  const offered = new Map<unknown, WatchedTable>();
+  function offer(rows: TableRows<unknown>, keyPrefix: Bytes, field: Field): TableRows<unknown> {
+    const { under } = rows;
+    rows.under = (owner) => offer(under(owner), toOwnerPrefix(keyPrefix, owner), field);
+    offered.set(rows, { keyPrefix, field, rows: rows.entries() });
+    // A handler must not narrow a table by replacing its functions either.
+    return Object.freeze(rows);
+  }
+  for (const [name, rows] of Object.entries(tables)) {
+    const field = definition.fields[name];
+    if (field?.kind === "table") offer(rows, fieldKey(definition.name, name, field), field);
+  }
   const result = runHandler();
   const isChangesOnly = result instanceof ChangesOnly;
-  const selected = isChangesOnly ? result.table : result;
-  for (const [name, rows] of accessors) {
-    const field = definition.fields[name];
-    if (rows !== selected || field?.kind !== "table") continue;
-    const keyPrefix = fieldKey(definition.name, name, field);
-    return { keyPrefix, field, rows: isChangesOnly ? [] : rows.entries() };
-  }
+  const selected = offered.get(isChangesOnly ? result.table : result);
+  if (selected !== undefined) return isChangesOnly ? { ...selected, rows: [] } : selected;
   throw new Error(
-    `${definition.name}: the watch ${route} returned no table: return one of the service's tables as it is, or declare the route with .query`,
+    `${definition.name}: the watch ${route} returned no table: return one of the service's tables or its under(owner) as it is, or declare the route with .query`,
   );
 }

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { z } from "../../../node/src/framework/service.ts";
+import { service, table, z } from "../../../node/src/framework/service.ts";
+import type { FieldOptions } from "../../../node/src/framework/tables.ts";
 import { listLeftBehind } from "../../../node/src/framework/versions.ts";
 import {
   encodeRaiseVersion,
@@ -73,6 +74,22 @@ test("a move waits for the last member, and until then the earlier version can r
   expect([0, 2].map((index) => cluster.list(index))).toEqual([ada, ada]);
   cluster.rollOut(open);
   expect(cluster.call(put, "a1", { guest: "Bob" }).status).toBe(204);
+});
+
+test("an owner keeps its rows when the table gains a field and becomes private", () => {
+  const createOwned = (row: z.ZodType, options?: FieldOptions) =>
+    service("hall", { seats: table(row, options) })
+      .query("GET /seats", ({ seats }) => Object.fromEntries(seats.under("a/b").entries()))
+      .command(put, { body: row }, (c) => c.seats.under(c.params.id).set("a0", c.body));
+  const cluster = createMixedMembers(createOwned(seat));
+  cluster.call(put, "a/b", { guest: "Ada" });
+  cluster.call(put, "a", { guest: "Bob" });
+  cluster.rollOut(
+    createOwned(seat.extend({ paid: z.boolean().default(false) }), { private: true }),
+  );
+  cluster.finishMove();
+  expect(cluster.list()).toEqual({ a0: { guest: "Ada", paid: false } });
+  expect(hasRows(cluster.read().store, publicPrefix)).toBe(false);
 });
 
 test("a move waits for the cluster version", () => {

@@ -8,13 +8,15 @@ import { fixture } from "../http/fixture.ts";
 
 type Narrow = (bids: Rows<number>, own: Pick<Rows<number>, "entries">) => unknown;
 
-test.each<[string, Narrow]>([
+const narrowings: [string, Narrow][] = [
   ["a copy", (bids, own) => ({ ...bids, ...own })],
   ["an heir", (bids, own) => Object.setPrototypeOf(own, bids)],
   ["a changed table", (bids, own) => Object.assign(bids, own)],
   ["a proxy", (bids) => new Proxy(bids, {})],
   ["a map", (_, own) => new Map(own.entries())],
-])(
+];
+
+test.each(narrowings)(
   "a watch that returns %s with fewer rows fails in tests, reads and streams",
   async (_, narrow) => {
     const auction = service("auction", { bids: table(z.int()) }).watch(
@@ -32,6 +34,15 @@ test.each<[string, Narrow]>([
       expect((await app.request("/bids/ada", { headers: { accept } })).status, accept).toBe(500);
   },
 );
+
+test.each(narrowings)("a watch that returns %s of an owner's rows fails", (_, narrow) => {
+  const auction = service("auction", { bids: table(z.int()) }).watch("GET /bids", ({ bids }) => {
+    const own = bids.under("ada");
+    const { entries } = own;
+    return narrow(own, { entries: () => entries("open") }) as Rows<number>;
+  });
+  expect(() => inMemory([auction]).call("GET /bids")).toThrow(/returned no table|read only/);
+});
 
 test("a watch that returns a value fails", () => {
   const notes = service("notes", { note: value(z.string()) }).watch(
