@@ -4,7 +4,7 @@
  * Safety assumes: at least one of the members that report a key has an honest host, and nobody tampers with the
  * connection to that member. The caller chose these members.
  */
-import type { KeyStatement } from "../src/services/privacy/keyStatement.ts";
+import type { KeyStatement } from "../src/sealed/keyStatement.ts";
 import { DoNotRetryError, describeError, type Problem, RelayError } from "./errors.ts";
 import type { Members } from "./members.ts";
 import { parseRetryAfterMs, readProblem } from "./problem.ts";

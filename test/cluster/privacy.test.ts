@@ -9,12 +9,9 @@ import { type ClientOptions, createClient } from "../../node/client/index.ts";
 import { signText } from "../../node/src/chain/signed/signatures.ts";
 import { memberWord } from "../../node/src/framework/memberWord.ts";
 import type { Wallet } from "../../node/src/runtime/attestation.ts";
+import { type KeyStatement, keyStatementText } from "../../node/src/sealed/keyStatement.ts";
 import type { counter } from "../../node/src/services/counter/index.ts";
 import type { flags } from "../../node/src/services/flags/index.ts";
-import {
-  type KeyStatement,
-  keyStatementText,
-} from "../../node/src/services/privacy/keyStatement.ts";
 import { openEnclave } from "../../node/src/tee/own/enclave.ts";
 import { createWallet } from "../../node/src/tee/own/wallet.ts";
 import { attestationRoot, guestSocket } from "../../scripts/clusterAccess/layout.ts";

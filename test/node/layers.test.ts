@@ -23,6 +23,7 @@ const nodeLayers: Layers = [
   ["chain", "config", "http", "storage", "tee", "telemetry", "transport"],
   ["runtime"],
   ["services"],
+  ["sealed"],
   ["framework"],
   ["stateMachine"],
   ["store"],

@@ -6,7 +6,7 @@
  */
 import { bytesToHex, hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import { type At, z } from "../framework/service.ts";
-import { derivePublicKey, open, seal } from "./hpke.ts";
+import { derivePublicKey, open, seal } from "../sealed/hpke.ts";
 import { type Domain, sortedJson } from "./typedCall.ts";
 
 /** Keyed by name. */

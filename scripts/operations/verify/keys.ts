@@ -8,10 +8,7 @@ import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { recoverTextSigner } from "../../../node/src/chain/signed/signatures.ts";
 import { memberWord } from "../../../node/src/framework/memberWord.ts";
 import { tcbGrace } from "../../../node/src/runtime/attestation.ts";
-import {
-  type KeyStatement,
-  keyStatementText,
-} from "../../../node/src/services/privacy/keyStatement.ts";
+import { type KeyStatement, keyStatementText } from "../../../node/src/sealed/keyStatement.ts";
 import { readRoot } from "../../../node/src/tee/quote/chainOfTrust.ts";
 import { intelRoot } from "../../../node/src/tee/quote/intelRoot.ts";
 import { describeError } from "../../lib/failure.ts";

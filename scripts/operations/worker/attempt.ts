@@ -4,7 +4,7 @@ import { link, mkdir, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { bytesToHex } from "@noble/hashes/utils.js";
 import { RefusedError } from "../../../node/client/index.ts";
-import { generateKeyPair } from "../../../node/src/services/hpke.ts";
+import { generateKeyPair } from "../../../node/src/sealed/hpke.ts";
 import { envRoute } from "../../../node/src/services/jobs/openEnv.ts";
 import { isPlainPath, resultPaths } from "../../../node/src/services/jobs/resultNames.ts";
 import type { Description } from "../../../node/src/services/jobs/schema.ts";

@@ -5,7 +5,7 @@ import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import { afterAll, beforeAll, expect, vi } from "vitest";
 import { hashPassword } from "../../../node/src/http/etcd/passwords.ts";
-import { derivePublicKey } from "../../../node/src/services/hpke.ts";
+import { derivePublicKey } from "../../../node/src/sealed/hpke.ts";
 import { sealEnv } from "../../../node/src/services/sealedEnv.ts";
 import { get, post } from "../../../scripts/clusterAccess/request.ts";
 import {

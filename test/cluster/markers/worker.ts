@@ -1,6 +1,6 @@
 /** A worker that goes for the job's secret. Its calls are signed, so a crawl cannot make them. */
 import { randomBytes } from "node:crypto";
-import { derivePublicKey } from "../../../node/src/services/hpke.ts";
+import { derivePublicKey } from "../../../node/src/sealed/hpke.ts";
 import { openEnv } from "../../../node/src/services/sealedEnv.ts";
 import { signCall, signerAddress } from "../../../node/src/services/signed.ts";
 import type { Domain } from "../../../node/src/services/typedCall.ts";

@@ -1,20 +1,20 @@
 /** Oblivious requests that were changed on their way, or made to be misinterpreted. */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { generateKeyPair } from "../../../node/src/services/hpke.ts";
 import {
   type BinaryRequest,
   readRequest,
   readResponse,
   writeRequest,
   writeResponse,
-} from "../../../node/src/services/privacy/binaryHttp.ts";
+} from "../../../node/src/sealed/binaryHttp.ts";
 import {
   mediaTypes,
   openRequest,
   readKeyConfig,
   sealRequest,
-} from "../../../node/src/services/privacy/encapsulation.ts";
+} from "../../../node/src/sealed/encapsulation.ts";
+import { generateKeyPair } from "../../../node/src/sealed/hpke.ts";
 import { startMembers } from "../../node/services/privacy/members.ts";
 import { byteMutations, mutateBytes } from "../support/mutations.ts";
 import { runs } from "../support/runs.ts";

@@ -8,7 +8,7 @@ import { stripPrograms } from "../../../scripts/operations/release/strip.ts";
 
 /** It is outside the project, so no package can be resolved from it. */
 const build = mkdtempSync(join(tmpdir(), "dstack-cluster-"));
-const [hpke = ""] = globSync("node/src/services/**/hpke.ts");
+const [hpke = ""] = globSync("node/src/**/hpke.ts");
 const docs = "node/src/http/routes/docs.ts";
 
 beforeAll(async () => {

@@ -3,7 +3,6 @@
  * client that sent it.
  */
 import type { At } from "../../framework/service.ts";
-import { concatBytes } from "../hpke.ts";
 import {
   type BinaryRequest,
   type BinaryResponse,
@@ -11,8 +10,9 @@ import {
   padMessage,
   readRequest,
   writeResponse,
-} from "./binaryHttp.ts";
-import type { KeyRing } from "./keys.ts";
+} from "../../sealed/binaryHttp.ts";
+import { concatBytes } from "../../sealed/hpke.ts";
+import type { KeyRing } from "../../sealed/keyRing.ts";
 
 /**
  * The same limit as for plain HTTP requests. Routes rely on it, because very long query strings take seconds to parse.

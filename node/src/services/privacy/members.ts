@@ -2,9 +2,9 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { getErrorMessage } from "../../errors.ts";
 import { type At, table, z } from "../../framework/service.ts";
+import type { KeyRing } from "../../sealed/keyRing.ts";
+import type { KeyStatement } from "../../sealed/keyStatement.ts";
 import type { DeclineReason, Gateway } from "./gateway.ts";
-import type { KeyStatement } from "./keyStatement.ts";
-import type { KeyRing } from "./keys.ts";
 
 export const privacyTables = {
   /** Members on which relaying is turned off, keyed by wallet. */

@@ -5,7 +5,7 @@
 import { getErrorMessage } from "../../errors.ts";
 import { createFairLimiter } from "../../framework/fairLimiter.ts";
 import type { Served } from "../../framework/service.ts";
-import { mediaTypes, sealedBytesMax } from "./encapsulation.ts";
+import { mediaTypes, sealedBytesMax } from "../../sealed/encapsulation.ts";
 import type { Gateway } from "./gateway.ts";
 import { forwardToGateway, isRelaying, type MemberContext, type Traffic } from "./members.ts";
 

@@ -4,7 +4,7 @@ import { recoverTextSigner } from "../../../../node/src/chain/signed/signatures.
 import { memberWord } from "../../../../node/src/framework/memberWord.ts";
 import { isRefusal, refuse } from "../../../../node/src/framework/refusal.ts";
 import { type At, service, z } from "../../../../node/src/framework/service.ts";
-import { generateKeyPair } from "../../../../node/src/services/hpke.ts";
+import { generateKeyPair } from "../../../../node/src/sealed/hpke.ts";
 import { jobs } from "../../../../node/src/services/jobs/index.ts";
 import { serveJobEnv } from "../../../../node/src/services/jobs/openEnv.ts";
 import { jobTables } from "../../../../node/src/services/jobs/tables.ts";

@@ -7,16 +7,13 @@ import {
   type BinaryRequest,
   readResponse,
   writeRequest,
-} from "../../../../node/src/services/privacy/binaryHttp.ts";
+} from "../../../../node/src/sealed/binaryHttp.ts";
 import {
   mediaTypes,
   readKeyConfig,
   sealRequest,
-} from "../../../../node/src/services/privacy/encapsulation.ts";
-import {
-  type KeyStatement,
-  keyStatementText,
-} from "../../../../node/src/services/privacy/keyStatement.ts";
+} from "../../../../node/src/sealed/encapsulation.ts";
+import { type KeyStatement, keyStatementText } from "../../../../node/src/sealed/keyStatement.ts";
 import { inMemory } from "../../../../node/src/testing/inMemory.ts";
 import { type Member, startMembers } from "./members.ts";
 

@@ -3,7 +3,7 @@
 import { expect, test, vi } from "vitest";
 import { recoverTextSigner } from "../../../../node/src/chain/signed/signatures.ts";
 import type { MemberRecord } from "../../../../node/src/runtime/ports.ts";
-import type { KeyStatement } from "../../../../node/src/services/privacy/keyStatement.ts";
+import type { KeyStatement } from "../../../../node/src/sealed/keyStatement.ts";
 import {
   DisprovedError,
   requireAttested,

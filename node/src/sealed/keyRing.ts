@@ -5,14 +5,14 @@
  * exits. So old requests cannot be replayed after a restart.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
-import type { At } from "../../framework/service.ts";
-import { generateKeyPair, type KeyPair } from "../hpke.ts";
+import type { At } from "../framework/service.ts";
 import {
   type OpenedRequest,
   openRequest,
   parseSealedHeader,
   writeKeyConfig,
 } from "./encapsulation.ts";
+import { generateKeyPair, type KeyPair } from "./hpke.ts";
 import { type KeyStatement, keyStatementText } from "./keyStatement.ts";
 
 export type KeySigner = Pick<

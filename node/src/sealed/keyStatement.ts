@@ -31,3 +31,9 @@ export function keyStatementText({
 }): string {
   return `Requests for ${member} are sealed to ${config}, in the cluster of ${contract} on chain ${chainId}.`;
 }
+
+/** The response to `GET /sealed`. The wallet signs `memberWord(sealedKeyPurpose, keyStatementText(…))`. */
+export type SealedKey = Pick<KeyStatement, "member" | "config" | "signature">;
+
+/** No service can have this name, so no service's code can sign a key for pages. */
+export const sealedKeyPurpose = "/sealed";

@@ -1,7 +1,7 @@
 import { hexToBytes } from "@noble/hashes/utils.js";
 import { expect, test } from "vitest";
-import { readKeyConfig, sealRequest } from "../../../../node/src/services/privacy/encapsulation.ts";
-import { createKeyRing } from "../../../../node/src/services/privacy/keys.ts";
+import { readKeyConfig, sealRequest } from "../../../node/src/sealed/encapsulation.ts";
+import { createKeyRing } from "../../../node/src/sealed/keyRing.ts";
 
 const hourMs = 3_600_000;
 const memberContext = {

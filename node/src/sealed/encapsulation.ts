@@ -11,7 +11,7 @@ import {
   loadAlgorithms,
   setupRecipient,
   setupSender,
-} from "../hpke.ts";
+} from "./hpke.ts";
 
 export const mediaTypes = {
   keys: "application/ohttp-keys",
@@ -33,14 +33,16 @@ export type KeyConfig = {
 const kem = Uint8Array.of(0, 0x20);
 const algorithms = Uint8Array.of(0, 1, 0, 1);
 const headerBytes = 1 + kem.length + algorithms.length;
+/** The header and the ephemeral key, with which every request starts. */
+export const prefixBytes = headerBytes + keyBytes;
 /** The largest request before encryption, which adds a header, a key, and the tag of AES-GCM. */
-export const plaintextBytesMax = sealedBytesMax - headerBytes - keyBytes - 16;
+export const plaintextBytesMax = sealedBytesMax - prefixBytes - 16;
 
 const utf8 = new TextEncoder();
-const requestLabel = utf8.encode("message/bhttp request");
-const responseLabel = utf8.encode("message/bhttp response");
+const requestLabel = "message/bhttp request";
+const responseLabel = "message/bhttp response";
 /** The larger of the key length and the nonce length of AES-128-GCM. */
-const secretBytes = 16;
+export const secretBytes = 16;
 const noAssociatedData = new Uint8Array();
 
 /** @see RFC 9458 §3.1 */
@@ -82,12 +84,18 @@ export type SealedRequest = {
 
 /** @see RFC 9458 §4.3 */
 export async function sealRequest(key: KeyConfig, request: Uint8Array): Promise<SealedRequest> {
-  const header = concatBytes(Uint8Array.of(key.id), kem, algorithms);
-  const { ephemeral, context } = await setupSender(key.publicKey, buildInfo(header));
+  const { prefix, ephemeral, context } = await startRequest(key, requestLabel);
   return {
-    sealed: concatBytes(header, ephemeral, await context.Seal(request)),
+    sealed: concatBytes(prefix, await context.Seal(request)),
     openResponse: (sealed) => openResponse({ ephemeral, context }, sealed),
   };
+}
+
+/** @param label names the protocol, so that a message of one protocol is invalid in another */
+export async function startRequest(key: KeyConfig, label: string) {
+  const header = concatBytes(Uint8Array.of(key.id), kem, algorithms);
+  const { ephemeral, context } = await setupSender(key.publicKey, buildInfo(label, header));
+  return { prefix: concatBytes(header, ephemeral), ephemeral, context };
 }
 
 export type OpenedRequest = {
@@ -105,7 +113,7 @@ export function parseSealedHeader(
   sealed: Uint8Array,
 ): { readonly keyId: number; readonly ephemeral: Bytes } | null {
   const [keyId = 0] = sealed;
-  const ephemeral = concatBytes(sealed.subarray(headerBytes, headerBytes + keyBytes));
+  const ephemeral = concatBytes(sealed.subarray(headerBytes, prefixBytes));
   const isSupported = areBytesEqual(sealed.subarray(1, headerBytes), concatBytes(kem, algorithms));
   return isSupported && ephemeral.length === keyBytes ? { keyId, ephemeral } : null;
 }
@@ -115,24 +123,26 @@ export async function openRequest(
   privateKey: Uint8Array,
   sealed: Uint8Array,
 ): Promise<OpenedRequest> {
-  const { ephemeral } = parseSealedHeader(sealed) ?? {};
-  if (ephemeral === undefined) {
-    throw new Error(`expected ${mediaTypes.request}, by X25519, HKDF-SHA256 and AES-128-GCM`);
-  }
-  const context = await setupRecipient(
-    privateKey,
-    ephemeral,
-    buildInfo(sealed.subarray(0, headerBytes)),
-  );
+  const exchange = await acceptRequest(privateKey, sealed, requestLabel);
   return {
-    request: new Uint8Array(await context.Open(sealed.subarray(headerBytes + keyBytes))),
+    request: new Uint8Array(await exchange.context.Open(sealed.subarray(prefixBytes))),
     async sealResponse(response) {
       const responseNonce = crypto.getRandomValues(new Uint8Array(secretBytes));
-      const { key, nonce } = await deriveResponseKey({ ephemeral, context }, responseNonce);
+      const { key, nonce } = await deriveResponseKey(exchange, responseNonce, responseLabel);
       const { aead } = await loadAlgorithms();
       return concatBytes(responseNonce, await aead.Seal(key, nonce, noAssociatedData, response));
     },
   };
+}
+
+/** The recipient's side of `startRequest`. */
+export async function acceptRequest(privateKey: Uint8Array, sealed: Uint8Array, label: string) {
+  const { ephemeral } = parseSealedHeader(sealed) ?? {};
+  if (ephemeral === undefined) {
+    throw new Error("expected a request that is encrypted by X25519, HKDF-SHA256 and AES-128-GCM");
+  }
+  const info = buildInfo(label, sealed.subarray(0, headerBytes));
+  return { ephemeral, context: await setupRecipient(privateKey, ephemeral, info) };
 }
 
 /** What the client and the gateway share for one request and its response. */
@@ -142,7 +152,8 @@ export type Exchange = {
 };
 
 export async function openResponse(exchange: Exchange, sealed: Uint8Array): Promise<Bytes> {
-  const { key, nonce } = await deriveResponseKey(exchange, sealed.subarray(0, secretBytes));
+  const responseNonce = sealed.subarray(0, secretBytes);
+  const { key, nonce } = await deriveResponseKey(exchange, responseNonce, responseLabel);
   const { aead } = await loadAlgorithms();
   return new Uint8Array(
     await aead.Open(key, nonce, noAssociatedData, sealed.subarray(secretBytes)),
@@ -150,9 +161,13 @@ export async function openResponse(exchange: Exchange, sealed: Uint8Array): Prom
 }
 
 /** @see RFC 9458 §4.4 */
-async function deriveResponseKey({ ephemeral, context }: Exchange, responseNonce: Uint8Array) {
+export async function deriveResponseKey(
+  { ephemeral, context }: Exchange,
+  responseNonce: Uint8Array,
+  label: string,
+) {
   const { kdf, aead } = await loadAlgorithms();
-  const secret = await context.Export(responseLabel, secretBytes);
+  const secret = await context.Export(utf8.encode(label), secretBytes);
   const extracted = await kdf.Extract(concatBytes(ephemeral, responseNonce), secret);
   return {
     key: await kdf.Expand(extracted, utf8.encode("key"), aead.Nk),
@@ -160,8 +175,8 @@ async function deriveResponseKey({ ephemeral, context }: Exchange, responseNonce
   };
 }
 
-const buildInfo = (header: Uint8Array): Bytes =>
-  concatBytes(requestLabel, Uint8Array.of(0), header);
+const buildInfo = (label: string, header: Uint8Array): Bytes =>
+  concatBytes(utf8.encode(label), Uint8Array.of(0), header);
 
 const areBytesEqual = (left: Uint8Array, right: Uint8Array): boolean =>
   left.length === right.length && left.every((byte, index) => byte === right[index]);

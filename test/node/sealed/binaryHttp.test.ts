@@ -7,7 +7,7 @@ import {
   readResponse,
   writeRequest,
   writeResponse,
-} from "../../../../node/src/services/privacy/binaryHttp.ts";
+} from "../../../node/src/sealed/binaryHttp.ts";
 
 /** RFC 9292 §5.1: the first example, with the length of each part before it. */
 const example = hexToBytes(

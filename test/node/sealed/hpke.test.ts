@@ -1,6 +1,6 @@
 import { hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import { expect, test } from "vitest";
-import { generateKeyPair, open, seal } from "../../../node/src/services/hpke.ts";
+import { generateKeyPair, open, seal } from "../../../node/src/sealed/hpke.ts";
 
 /** RFC 9180, appendix A.1.1. */
 const vector = {

@@ -1,11 +1,6 @@
 import { bytesToHex, hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import { expect, test } from "vitest";
-import {
-  derivePublicKey,
-  generateKeyPair,
-  setupRecipient,
-} from "../../../../node/src/services/hpke.ts";
-import { readRequest, readResponse } from "../../../../node/src/services/privacy/binaryHttp.ts";
+import { readRequest, readResponse } from "../../../node/src/sealed/binaryHttp.ts";
 import {
   openRequest,
   openResponse,
@@ -13,7 +8,8 @@ import {
   sealRequest,
   writeKeyConfig,
   writeKeyList,
-} from "../../../../node/src/services/privacy/encapsulation.ts";
+} from "../../../node/src/sealed/encapsulation.ts";
+import { derivePublicKey, generateKeyPair, setupRecipient } from "../../../node/src/sealed/hpke.ts";
 
 /** RFC 9458, appendix A: the gateway's key, its configuration, and one exchange. */
 const vector = {

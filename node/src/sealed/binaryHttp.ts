@@ -3,7 +3,7 @@
  *
  * It needs no package and no Node.js.
  */
-import { type Bytes, concatBytes } from "../hpke.ts";
+import { type Bytes, concatBytes } from "./hpke.ts";
 
 export type Fields = readonly (readonly [name: string, value: string])[];
 
@@ -24,8 +24,8 @@ export type BinaryResponse = {
   readonly body: Bytes;
 };
 
-/** A streamed request has no total lengths: its fields and body each end with an empty part. */
-const [requestKind, responseKind, streamedRequestKind] = [0, 1, 2];
+/** A streamed message has no total lengths: its fields and body each end with an empty part. */
+const [requestKind, responseKind, streamedRequestKind, streamedResponseKind] = [0, 1, 2, 3];
 
 export function writeRequest(request: BinaryRequest): Bytes {
   const { method, scheme, authority, path, fields, body } = request;
@@ -40,6 +40,59 @@ export function writeResponse({ status, fields, body }: BinaryResponse): Bytes {
     writeFields(fields),
     withLength(body),
   );
+}
+
+/** The start of a streamed response. Each piece of its body follows `withLength`, and then two zeros end it. */
+export function writeStreamedHead({ status, fields }: Omit<BinaryResponse, "body">): Bytes {
+  const lines = fields.flat().map((text) => withLength(encodeLatin1(text)));
+  return concatBytes(
+    encodeVarint(streamedResponseKind),
+    encodeVarint(status),
+    ...lines,
+    encodeVarint(0),
+  );
+}
+
+/** @throws Error that says what was expected */
+export async function readStreamedHead(
+  reader: StreamReader,
+): Promise<Omit<BinaryResponse, "body">> {
+  const kind = await reader.readVarint();
+  if (kind !== streamedResponseKind) throw malformed(`a streamed response, got ${kind}`);
+  const status = await reader.readVarint();
+  const readText = async () => decodeLatin1(await reader.take(await reader.readVarint()));
+  const fields: [string, string][] = [];
+  for (let name = await readText(); name !== ""; name = await readText())
+    fields.push([name, await readText()]);
+  return { status, fields };
+}
+
+export type StreamReader = ReturnType<typeof createStreamReader>;
+
+/** Reads bytes that arrive in pieces of any size. `take` and `readVarint` reject if the pieces end too soon. */
+export function createStreamReader(pieces: Iterator<Uint8Array> | AsyncIterator<Uint8Array>) {
+  let buffer: Uint8Array = new Uint8Array();
+  /** Returns fewer bytes only at the end. */
+  async function takeUpTo(length: number): Promise<Uint8Array> {
+    while (buffer.length < length) {
+      const next = await pieces.next();
+      if (next.done === true) break;
+      buffer = concatBytes(buffer, next.value);
+    }
+    const taken = buffer.subarray(0, length);
+    buffer = buffer.subarray(length);
+    return taken;
+  }
+  async function take(length: number): Promise<Uint8Array> {
+    const taken = await takeUpTo(length);
+    if (taken.length < length) throw new Error("the message was cut off");
+    return taken;
+  }
+  async function readVarint(): Promise<number> {
+    const [first = 0] = await take(1);
+    return decodeVarint(first, await take(2 ** (first >> 6) - 1));
+  }
+  return { takeUpTo, take, readVarint };
 }
 
 /** Messages are padded to at least this size, so most requests and responses have the same length. */
@@ -115,8 +168,7 @@ function createReader(bytes: Uint8Array): Reader {
   /** An integer as in QUIC (RFC 9000 §16): its first two bits give its length. */
   const readNumber = (description: string): number => {
     const [first = 0] = take(1, description);
-    const rest = take(2 ** (first >> 6) - 1, description);
-    return rest.reduce((value, byte) => value * 256 + byte, first & 0x3f);
+    return decodeVarint(first, take(2 ** (first >> 6) - 1, description));
   };
   return {
     readVarint: readNumber,
@@ -202,7 +254,11 @@ function writeFields(fields: Fields): Bytes {
   return withLength(concatBytes(...fields.flat().map((text) => withLength(encodeLatin1(text)))));
 }
 
-const withLength = (bytes: Uint8Array): Bytes => concatBytes(encodeVarint(bytes.length), bytes);
+const decodeVarint = (first: number, rest: Uint8Array): number =>
+  rest.reduce((value, byte) => value * 256 + byte, first & 0x3f);
+
+export const withLength = (bytes: Uint8Array): Bytes =>
+  concatBytes(encodeVarint(bytes.length), bytes);
 
 /** Up to 2³⁰ − 1, because nothing here is longer. */
 function encodeVarint(value: number): Bytes {
