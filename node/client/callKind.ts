@@ -1,5 +1,4 @@
-/** Decides whether a call may be sent again, for the library and for the commands. */
-import type { Outcome } from "./errors.ts";
+/** Tells calls that may be sent again from those that may not. */
 
 /** A `command` can be repeated because of its key. A `write` has no key, so it must not arrive twice. */
 export type CallKind = "read" | "command" | "write";
@@ -45,9 +44,4 @@ function hasOnlyRanges(transaction: unknown): boolean {
     operations.length > 0 &&
     operations.every((operation) => Object.keys(Object(operation)).join() === "request_range")
   );
-}
-
-/** @param outcome `definite` if no attempt so far can have run */
-export function maySendAgain(kind: CallKind, outcome: Outcome): boolean {
-  return kind !== "write" || outcome === "definite";
 }

@@ -109,7 +109,7 @@ export class RelayError extends Error {
 export function describeError(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const causeMessage = error.cause instanceof Error ? error.cause.message : "";
-  return causeMessage === "" ? error.message : `${error.message}: ${causeMessage}`;
+  return error.message.includes(causeMessage) ? error.message : `${error.message}: ${causeMessage}`;
 }
 
 /** Whether `fetch` has certainly sent nothing. Browsers hide the reason for a failure, so there it is always false. */

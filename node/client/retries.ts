@@ -1,17 +1,9 @@
-/**
- * Calls one member after another until one responds, always with the same idempotency key.
- *
- * Safety assumes: members remember the key, so that a command takes effect only once, however often it is sent. A write
- * without a key is sent again only if it has certainly not run.
- */
-import { maySendAgain } from "./callKind.ts";
+/** Sends a call over HTTP to one member after another, always with the same idempotency key. */
 import type { Discover } from "./discovery.ts";
 import {
   type CallError,
   DoNotRetryError,
-  describeError,
   hasFailedToConnect,
-  type Outcome,
   type Problem,
   RefusedError,
   RelayError,
@@ -20,7 +12,8 @@ import {
 import type { Members } from "./members.ts";
 import { isForeign, isRetryable, parseRetryAfterMs, readProblem } from "./problem.ts";
 import type { CallOptions, Request } from "./request.ts";
-import { createTimeout, pause, runUntilAborted } from "./timeout.ts";
+import { createTimeout, runUntilAborted } from "./timeout.ts";
+import { type Failure, tryMembers } from "./tryMembers.ts";
 
 export type Connection = {
   readonly members: Members;
@@ -36,24 +29,10 @@ export type Connection = {
 /** @param path including the query */
 export type Send = (member: string, path: string, init: RequestInit) => Promise<Response>;
 
-type AttemptResult<Result> =
-  | { readonly kind: "succeeded"; readonly result: Result }
-  | { readonly kind: "refused"; readonly problem: Problem }
-  | {
-      readonly kind: "failed";
-      readonly outcome: Outcome;
-      /** The error with which the attempt failed. */
-      readonly cause: unknown;
-      /** How long to wait before calling any member again. */
-      readonly pauseMs: number;
-      /** Whether a retry at this member would fail too. */
-      readonly isFinal: boolean;
-    };
+type AttemptResult<Result> = { readonly result: Result } | { readonly problem: Problem } | Failure;
 
 /** A working member responds within 5 s, at least with an error. */
 const attemptTimeoutMs = 6_000;
-/** The random fraction added to each backoff, so that clients that were refused together do not retry together. */
-const jitter = 0.25;
 const keyUnsupported = "idempotency.unsupported";
 
 /**
@@ -62,87 +41,53 @@ const keyUnsupported = "idempotency.unsupported";
  */
 export async function callWithRetries<Result>(
   connection: Connection,
-  firstRequest: Request,
-  { signal, timeoutMs: ownTimeoutMs }: CallOptions,
+  request: Request,
+  options: CallOptions,
   read: (response: Response, member: string) => Result | Promise<Result>,
 ): Promise<Result> {
-  let request = firstRequest;
-  let { idempotencyKey } = request;
-  let timeoutMs = ownTimeoutMs ?? connection.timeoutMs;
-  let timeout = createTimeout(timeoutMs, signal);
-  let outcome: Outcome = "definite";
-  let [cause, pauseMs]: [unknown, number] = [undefined, 0];
-  const reasons = new Map<string, string>();
-  const permanentlyFailed = new Set<string>();
-  const describeFailures = () =>
-    connection.members.all().map((url) => {
-      const reason = reasons.get(url);
-      if (reason === undefined) return url;
-      return reason.startsWith(`${url} `) ? reason : `${url} (${reason})`;
-    });
+  const startMs = performance.now();
   try {
-    for (;;) {
-      const { url, waitMs: inMs } = connection.members.next();
-      const waitMs = Math.max(inMs, pauseMs);
-      await pause(waitMs * (1 + jitter * Math.random()), timeout.signal);
-      pauseMs = 0;
-      // Another member may have become known meanwhile.
-      if (waitMs > 0) continue;
-      cause = new Error("still waiting for the token");
-      const token = await runUntilAborted(timeout.signal, connection.token).catch(
-        (error: unknown) => {
-          if (error === timeout.signal.reason) throw error;
-          const message = `could not get a token: ${error}`;
-          throw new UnansweredError(message, { outcome, idempotencyKey }, { cause: error });
-        },
-      );
-      const context = {
-        ...connection,
-        token,
-        signal: timeout.signal,
-        isFirstAtMember: !reasons.has(url),
-      };
-      const attemptResult = await attemptCall(context, request, url, read);
-      if (attemptResult.kind === "succeeded") return attemptResult.result;
-      if (attemptResult.kind === "refused") {
-        const { problem } = attemptResult;
-        // An earlier attempt may have reached a version of the service that takes a key.
-        const mayDropKey = idempotencyKey !== null && !request.hasOwnKey && outcome === "definite";
-        if (problem.code !== keyUnsupported || !mayDropKey)
-          throw toRefusedError(problem, { outcome, idempotencyKey });
-        // Only members know that a route is raw or anchored, and so takes no key.
-        idempotencyKey = null;
-        request = { ...request, kind: "write", idempotencyKey };
-        if (ownTimeoutMs === undefined && connection.onceTimeoutMs > timeoutMs) {
-          timeout.clear();
-          timeoutMs = connection.onceTimeoutMs;
-          timeout = createTimeout(timeoutMs, signal);
-        }
-        continue;
-      }
-      if (request.kind !== "read" && attemptResult.outcome === "indefinite") outcome = "indefinite";
-      ({ cause, pauseMs } = attemptResult);
-      if (!maySendAgain(request.kind, outcome)) {
-        signal?.throwIfAborted();
-        const message = `the call may have run, so it was not repeated: ${url} (${describeError(cause)})`;
-        throw new UnansweredError(message, { outcome, idempotencyKey }, { cause });
-      }
-      // An attempt that the timeout cut off is less informative than the previous one.
-      if (!timeout.signal.aborted || !reasons.has(url)) reasons.set(url, describeError(cause));
-      if (attemptResult.isFinal) permanentlyFailed.add(url);
-      if (connection.members.all().every((memberUrl) => permanentlyFailed.has(memberUrl))) {
-        const message = `no member can be called: ${describeFailures().join(", ")}`;
-        throw new UnansweredError(message, { outcome, idempotencyKey }, { cause });
-      }
-    }
+    const timed = { ...options, timeoutMs: options.timeoutMs ?? connection.timeoutMs };
+    return await sendToMembers(connection, request, timed, read);
   } catch (error) {
-    if (error !== timeout.signal.reason) throw error;
-    signal?.throwIfAborted();
-    const message = `no response in ${timeoutMs} ms from ${describeFailures().join(", ")}`;
-    throw new UnansweredError(message, { outcome, idempotencyKey }, { cause });
-  } finally {
-    timeout.clear();
+    // After an indefinite attempt, a version of the service that takes a key may have run the call.
+    const takesNoKey =
+      error instanceof RefusedError &&
+      error.code === keyUnsupported &&
+      error.outcome === "definite";
+    if (!takesNoKey || request.idempotencyKey === null || request.hasOwnKey) throw error;
   }
+  // Only members know that a route is raw or anchored, and so takes no key.
+  const write = { ...request, kind: "write", idempotencyKey: null } as const;
+  const timeoutMs =
+    options.timeoutMs === undefined
+      ? connection.onceTimeoutMs
+      : options.timeoutMs - Math.floor(performance.now() - startMs);
+  return await sendToMembers(connection, write, { ...options, timeoutMs }, read);
+}
+
+function sendToMembers<Result>(
+  connection: Connection,
+  request: Request,
+  options: CallOptions,
+  read: (response: Response, member: string) => Result | Promise<Result>,
+): Promise<Result> {
+  return tryMembers(connection.members, request, options, async (attempt) => {
+    const { member, signal, outcome, isFirstAtMember } = attempt;
+    const earlierAttempts = { outcome, idempotencyKey: request.idempotencyKey };
+    let token: string | undefined;
+    try {
+      token = await runUntilAborted(signal, connection.token);
+    } catch (cause) {
+      if (cause !== signal.reason)
+        throw new UnansweredError(`could not get a token: ${cause}`, earlierAttempts, { cause });
+      return { outcome, cause: new Error("still waiting for the token"), isFinal: false };
+    }
+    const context = { ...connection, token, signal, isFirstAtMember };
+    const ended = await attemptCall(context, request, member, read);
+    if ("problem" in ended) throw toRefusedError(ended.problem, earlierAttempts);
+    return ended;
+  });
 }
 
 /**
@@ -199,10 +144,10 @@ async function attemptCall<Result>(
     if (response.ok) {
       const result = await read(response, member);
       members.markSucceeded(member);
-      return { kind: "succeeded", result };
+      return { result };
     }
     const problem = await readProblem(response);
-    if (!isRetryable(problem)) return { kind: "refused", problem };
+    if (!isRetryable(problem)) return { problem };
     const { code, title, detail = title, leader } = problem;
     // A raw route or a proxy can send any status after the write has run.
     const outcome = kind === "write" && isForeign(problem) ? "indefinite" : problem.outcome;
@@ -212,7 +157,7 @@ async function attemptCall<Result>(
     const cause = new Error(`${code}: ${detail}`);
     // Back off from all members, because they would forward the call to the same overloaded leader.
     const pauseMs = code === "overloaded" ? (backoffMs ?? 0) : 0;
-    return { kind: "failed", outcome, cause, pauseMs, isFinal: false };
+    return { outcome, cause, pauseMs, isFinal: false };
   } catch (error) {
     const relayError = error instanceof RelayError ? error : null;
     // Another relay would learn the client's address, so a relay gets a second try with a new key.
@@ -221,7 +166,7 @@ async function attemptCall<Result>(
     const isFinal = error instanceof DoNotRetryError;
     const isUnsent = isFinal || hasFailedToConnect(error);
     const outcome = isUnsent ? "definite" : (relayError?.outcome ?? "indefinite");
-    return { kind: "failed", outcome, cause: error, pauseMs: 0, isFinal };
+    return { outcome, cause: error, isFinal };
   } finally {
     timeout.clear();
   }

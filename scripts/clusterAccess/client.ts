@@ -5,8 +5,8 @@ import { type Cluster, createClient } from "../../node/client/index.ts";
 import { isRetryable, readProblem } from "../../node/client/problem.ts";
 import { printable } from "../../node/src/runtime/lib/printable.ts";
 import { describeError, isUnknownAuthority } from "../lib/failure.ts";
-import { type Failover, MemberError } from "./failover.ts";
 import { isIdentified, requireMember } from "./identify.ts";
+import { MemberError, type OpenMembers } from "./members.ts";
 import { explainProxyStatus, refusalStatuses } from "./proxyStatus.ts";
 import { memberUrl, NotMemberError } from "./request.ts";
 import { isSelfSigned } from "./tls.ts";
@@ -90,7 +90,7 @@ const transferWaitMsMax = 60_000;
  * @throws Error with the first refusal, or with the reason why no member responded
  */
 export async function transferBytes(
-  { failover, token }: { readonly failover: Failover; readonly token?: string | undefined },
+  { failover, token }: { readonly failover: OpenMembers; readonly token?: string | undefined },
   method: string,
   path: string,
   { body, signal: callerSignal }: TransferOptions,

@@ -5,8 +5,8 @@
 import { z } from "zod";
 import type { Domain } from "../../node/src/services/typedCall.ts";
 import { describeError } from "../lib/failure.ts";
-import { createFailover, MemberError } from "./failover.ts";
 import { readHealth } from "./health.ts";
+import { MemberError, openMembers } from "./members.ts";
 import { get, NotMemberError, parseResponse } from "./request.ts";
 
 /** The member belongs to a cluster with a different membership contract. */
@@ -71,12 +71,10 @@ export async function fetchDomain(
   }
 
   try {
-    return await createFailover(members).send(fetchFrom);
+    return await openMembers(members).send(fetchFrom);
   } catch (cause) {
     const [mismatch] = mismatches;
-    if (mismatch === undefined) {
-      throw new Error(`no member is available: ${describeError(cause)}`, { cause });
-    }
+    if (mismatch === undefined) throw cause;
     throw new WrongClusterError(`${mismatch}, expected ${contract}; check --contract and the URL`);
   }
 }

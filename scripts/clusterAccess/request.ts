@@ -59,12 +59,16 @@ export class UnavailableError extends Error {
 /** The node has responded with an error that another member would return too. */
 export class RefusedError extends Error {
   readonly status: number;
+  /** The code of a node's own route, such as `members.behind`, or gRPC's code for etcd's routes. */
+  readonly problemCode: unknown;
   readonly condition: Condition | null;
 
-  constructor(message: string, status: number, condition: Condition | null = null) {
+  /** @param body the response's JSON */
+  constructor(message: string, status: number, body?: unknown) {
     super(message);
-    this.condition = condition;
     this.status = status;
+    this.problemCode = Object(body).code;
+    this.condition = readCondition(body);
   }
 }
 
@@ -159,7 +163,7 @@ export async function postPinned<Body>(
   const message = `${url.origin} responded with status ${status}: ${printable(readErrorDetail(text))}`;
   const problem = readJson(text, z.unknown());
   if (!unavailableStatuses.includes(status))
-    throw new RefusedError(message, status, problem.ok ? readCondition(problem.value) : null);
+    throw new RefusedError(message, status, problem.ok ? problem.value : null);
   throw new UnavailableError(message, { hasResponded: true });
 }
 
@@ -175,7 +179,7 @@ function jsonRequest(method: string, body: object): HttpRequest {
 }
 
 /** @throws the same errors as `get` */
-export async function sendAndRead(
+async function sendAndRead(
   url: URL,
   request: HttpRequest,
   timeoutMs: number,

@@ -1,5 +1,5 @@
 /** Signs in at any member. A challenge is valid only at the member that issued it, so the next member starts over. */
-import { createFailover, MemberError } from "./failover.ts";
+import { MemberError, openMembers } from "./members.ts";
 import { UnavailableError } from "./request.ts";
 
 /** How long to wait for a new leader. */
@@ -18,5 +18,5 @@ export function signInAtAnyMember<Result>(
       if (!(cause instanceof UnavailableError)) throw cause;
       throw new MemberError(cause.message, { cause, isTemporary: cause.hasResponded });
     });
-  return createFailover(members).send(attempt, { waitMs: electionMsMax });
+  return openMembers(members).send(attempt, { waitMs: electionMsMax });
 }

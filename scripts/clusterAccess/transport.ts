@@ -1,6 +1,6 @@
 /**
  * The HTTP transport of all commands. It sends each request once to one node, and does not follow redirects.
- * `failover.ts` chooses the node, and retries the requests that are safe to retry.
+ * The client library chooses the node, and retries the requests that are safe to retry.
  */
 import type { IncomingMessage } from "node:http";
 import { Agent } from "node:https";

@@ -1,9 +1,10 @@
 /** The app whose clients `chaos` and `bench` run in the production shape, behind sidecars with private keys. */
-import { callEtcd } from "../clusterAccess/callEtcd.ts";
+
 import { anyKey } from "../clusterAccess/tls.ts";
 import { describeError, StartError } from "../lib/failure.ts";
 import { pollUntil } from "../lib/wait.ts";
 import type { Cluster, Sidecar } from "../local/clusterType.ts";
+import { callOnce } from "../operations/store/etcd.ts";
 import { createRootLogin, type RootLogin } from "./rootLogin.ts";
 
 export type ProductionApp = {
@@ -41,8 +42,8 @@ async function allowServices(url: string, root: RootLogin): Promise<void> {
     const asRoot = { url, pin: anyKey, timeoutMs: callTimeoutMs, token };
     try {
       // This is refused if an earlier attempt has added the role.
-      await callEtcd(asRoot, "auth/role/add", { name }).catch(() => undefined);
-      await callEtcd(asRoot, "auth/role/grant", { name, perm });
+      await callOnce(asRoot, "auth/role/add", { name }).catch(() => undefined);
+      await callOnce(asRoot, "auth/role/grant", { name, perm });
       return true;
     } catch (error) {
       problem = describeError(error);

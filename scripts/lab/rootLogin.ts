@@ -2,9 +2,10 @@
  * Root's login at the members of a cluster in the production shape, for tools that have started those members themselves,
  * and so do not verify their keys.
  */
-import { authenticate } from "../clusterAccess/callEtcd.ts";
+
 import { RefusedError } from "../clusterAccess/request.ts";
 import { anyKey } from "../clusterAccess/tls.ts";
+import { callOnce } from "../operations/store/etcd.ts";
 
 export type RootLogin = {
   /**
@@ -30,7 +31,8 @@ export function createRootLogin(firstPassword: string): RootLogin {
     const target = { url, pin: anyKey, timeoutMs };
     for (const password of passwords) {
       try {
-        const { token } = await authenticate(target, { name: "root", password });
+        const response = await callOnce(target, "auth/authenticate", { name: "root", password });
+        const { token } = response as { readonly token: string };
         tokens.set(url, token);
         return token;
       } catch (error) {

@@ -43,9 +43,10 @@ import {
 } from "../../node/src/stateMachine/stateMachine.ts";
 import { recordsAt } from "../../node/src/store/snapshot.ts";
 import type { ValueWriter } from "../../node/src/store/storedValues.ts";
+import { RefusedError } from "../../scripts/clusterAccess/request.ts";
 import { withSource } from "../../scripts/operations/backup/openSource.ts";
 import { type RestoreOptions, restoreSource } from "../../scripts/operations/backup/restore.ts";
-import { type Etcd, RefusalError } from "../../scripts/operations/store/etcd.ts";
+import type { Etcd } from "../../scripts/operations/store/etcd.ts";
 import { a } from "../node/consensus/boots.ts";
 import { client } from "../node/http/etcd/client.ts";
 import { fixture } from "../node/http/fixture.ts";
@@ -134,7 +135,11 @@ export function createBackupCluster(options: BackupClusterOptions = {}) {
           readonly code?: string;
         };
         if (!response.ok)
-          throw new RefusalError(`${response.status} ${document.detail}`, document.code);
+          throw new RefusedError(
+            `${response.status} ${document.detail}`,
+            response.status,
+            document,
+          );
         return document;
       },
     };

@@ -4,6 +4,7 @@ import { UnansweredError } from "../../../node/client/errors.ts";
 import { isComplete } from "../../../node/src/runtime/backup/format.ts";
 import { codes } from "../../../node/src/stateMachine/etcd/errors.ts";
 import { hasCondition } from "../../clusterAccess/conditions.ts";
+import { RefusedError } from "../../clusterAccess/request.ts";
 import { columns } from "../../lib/columns.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
@@ -21,7 +22,7 @@ import { formatCounts, type RestoreSource } from "../../operations/backup/source
 import { ok } from "../../operations/receipts/certificate.ts";
 import { formatSteps } from "../../operations/receipts/report.ts";
 import { writeRoster } from "../../operations/receipts/roster.ts";
-import { type Etcd, openEtcd, RefusalError } from "../../operations/store/etcd.ts";
+import { type Etcd, openEtcd } from "../../operations/store/etcd.ts";
 import { findSurvivorPin } from "../../operations/verify/survivors.ts";
 import { checkBackupSigners } from "../shared/backupSigners.ts";
 import { resolveAccess, withStore } from "../shared/openStore.ts";
@@ -50,7 +51,7 @@ export async function main(args: readonly string[]): Promise<Result> {
 /** Whether no member could serve. etcd's routes, such as that for signing in, use gRPC's codes. */
 function mayLackQuorum(error: unknown): boolean {
   if (!(error instanceof Error) || hasCondition(error, "restoring")) return false;
-  if (error instanceof RefusalError) return error.problemCode === codes.unavailable;
+  if (error instanceof RefusedError) return error.problemCode === codes.unavailable;
   return error instanceof UnansweredError || mayLackQuorum(error.cause);
 }
 

@@ -1,7 +1,8 @@
 /** Single calls to etcd's JSON gateway: a write, and a read that shows how far a member has caught up. */
+
 import { z } from "zod";
-import { callEtcd } from "../../clusterAccess/callEtcd.ts";
 import { anyKey } from "../../clusterAccess/tls.ts";
+import { callOnce } from "../../operations/store/etcd.ts";
 import type { HttpRequest } from "./subject.ts";
 
 /** The gateway encodes 64-bit numbers as JSON strings. */
@@ -35,7 +36,7 @@ export function call(
   body: object,
   timeoutMs = 10_000,
 ): Promise<unknown> {
-  return callEtcd({ url, pin: anyKey, timeoutMs }, path, body);
+  return callOnce({ url, pin: anyKey, timeoutMs }, path, body);
 }
 
 const key = Buffer.from("recovery").toString("base64");

@@ -1,10 +1,11 @@
 /** The operator's commands in step 6 of the guide. Each runs as its own process, as it would in a terminal. */
+
 import { fileURLToPath } from "node:url";
 import { z } from "zod";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { authenticate, callEtcd } from "../../clusterAccess/callEtcd.ts";
 import { host } from "../../clusterAccess/ports.ts";
 import { describeError } from "../../lib/failure.ts";
+import { callOnce } from "../../operations/store/etcd.ts";
 import type { Processes } from "./processes.ts";
 
 export type OperatorOptions = {
@@ -53,8 +54,8 @@ export function createOperator(processes: Processes, options: OperatorOptions): 
     let result: unknown;
     await processes.waitFor("connect", async () => {
       try {
-        const asRoot = await authenticate(target, { name: "root", password: rootPassword });
-        result = await callEtcd(asRoot, path, body);
+        const asRoot = { ...target, user: { name: "root", password: rootPassword } };
+        result = await callOnce(asRoot, path, body);
         return null;
       } catch (error) {
         return describeError(error);

@@ -19,7 +19,7 @@ import { JsonError } from "../../../node/src/http/message/parse.ts";
 import { problemResponse, RequestError } from "../../../node/src/http/message/problem.ts";
 import { inBothCases } from "../../../node/src/http/routes/snakeCaseResponses.ts";
 import { clientHeaders } from "../../../node/src/lib/httpRequest.ts";
-import { createFailover, type Failover, MemberError } from "../../clusterAccess/failover.ts";
+import { MemberError, type OpenMembers, openMembers } from "../../clusterAccess/members.ts";
 import { memberUrl } from "../../clusterAccess/request.ts";
 import { defaultTransport } from "../../clusterAccess/transport.ts";
 import { UsageError } from "../../lib/command.ts";
@@ -45,7 +45,7 @@ export type ServerOptions = Program & {
   readonly stopSignal: AbortSignal;
 };
 
-type ServerContext = ServerOptions & { readonly failover: Failover };
+type ServerContext = ServerOptions & { readonly failover: OpenMembers };
 
 const availablePath = "/api/v1/jobs/available";
 const bodyBytesMax = 65_536;
@@ -53,7 +53,7 @@ const responseMsMax = 10_000;
 const unsentBytesMax = 1_048_576;
 
 export function createServer(settings: ServerOptions): Server {
-  const failover = createFailover(settings.members, { discovers: true });
+  const failover = openMembers(settings.members, { discovers: true });
   const options: ServerContext = { ...settings, failover };
   const app = new Hono({ strict: false });
   app.use((context, next) => {
@@ -255,7 +255,7 @@ async function forward(
 }
 
 /** Aborts an event stream when its member becomes unhealthy, so that the client reconnects. */
-function abortWhenUnhealthy(response: Response, member: string, failover: Failover): Response {
+function abortWhenUnhealthy(response: Response, member: string, failover: OpenMembers): Response {
   const isStream = response.headers.get("content-type")?.startsWith("text/event-stream");
   if (response.body === null || isStream !== true) return response;
   const { signal, stop } = failover.watch(member);

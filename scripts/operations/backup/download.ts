@@ -5,7 +5,7 @@ import {
   downloadFrameKinds,
   summarySchema,
 } from "../../../node/src/runtime/backup/format.ts";
-import { MemberError } from "../../clusterAccess/failover.ts";
+import { MemberError } from "../../clusterAccess/members.ts";
 import { describeError } from "../../lib/failure.ts";
 import { writeNewFile } from "../../lib/newFile.ts";
 import { readJson } from "../../lib/readJson.ts";

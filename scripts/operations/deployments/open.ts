@@ -3,9 +3,9 @@ import { readProblem } from "../../../node/client/problem.ts";
 import type { deployments } from "../../../node/src/services/deployments/index.ts";
 import type { Env } from "../../../node/src/services/sealedEnv.ts";
 import { openClient, transferBytes } from "../../clusterAccess/client.ts";
-import { createFailover, MemberError } from "../../clusterAccess/failover.ts";
 import { findContract, findMembers } from "../../clusterAccess/find.ts";
 import { fetchDomain } from "../../clusterAccess/identify.ts";
+import { MemberError, openMembers } from "../../clusterAccess/members.ts";
 import type { ClusterOptions } from "../../clusterAccess/options.ts";
 import { defaultTransport } from "../../clusterAccess/transport.ts";
 import { describeError } from "../../lib/failure.ts";
@@ -24,7 +24,7 @@ export async function openCluster(options: OpenClusterOptions) {
   const members = await findMembers(options);
   if (options.contract !== undefined) await fetchDomain(members, options.contract);
   const { call } = openClient(members, token).service<typeof deployments>();
-  const failover = createFailover(members, { discovers: true });
+  const failover = openMembers(members, { discovers: true });
   /** Fetches from the members' own routes, for which the client has no types. */
   async function text(path: string): Promise<string> {
     const bytes = await transferBytes({ failover, token }, "GET", path, {});

@@ -1,6 +1,7 @@
 /** Shows that the new cluster takes writes from root, over a connection that ends in a verified enclave. */
-import { authenticate, callEtcd } from "../../clusterAccess/callEtcd.ts";
+
 import { hasCondition } from "../../clusterAccess/conditions.ts";
+import { callOnce } from "../store/etcd.ts";
 import { waitUntilSolved } from "./wait.ts";
 
 export const firstKey = { key: "greeting", value: "hello" } as const;
@@ -21,8 +22,8 @@ export async function writeFirstKey(
   let isWritten = false;
   await waitUntilSolved("the first key", async () => {
     try {
-      const asRoot = await authenticate(target, { name: "root", password });
-      await callEtcd(asRoot, "kv/txn", transaction);
+      const asRoot = { ...target, user: { name: "root", password } };
+      await callOnce(asRoot, "kv/txn", transaction);
       isWritten = true;
     } catch (error) {
       if (!hasCondition(error, "authFailed")) throw error;

@@ -6,10 +6,10 @@ import { readResponseBody } from "../../../node/src/lib/httpResponse.ts";
 import { decodeCertificates, decodePrivateKey } from "../../../node/src/lib/pem.ts";
 import { parseFile } from "../../../node/src/lib/textFile.ts";
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
-import { type Condition, readCondition } from "../../clusterAccess/conditions.ts";
-import { createFailover, MemberError } from "../../clusterAccess/failover.ts";
+import { readCondition } from "../../clusterAccess/conditions.ts";
+import { MemberError, openMembers } from "../../clusterAccess/members.ts";
 import { explainProxyStatus } from "../../clusterAccess/proxyStatus.ts";
-import { memberUrl, unavailableStatuses } from "../../clusterAccess/request.ts";
+import { memberUrl, RefusedError, unavailableStatuses } from "../../clusterAccess/request.ts";
 import { pinAdvice } from "../../clusterAccess/tls.ts";
 import {
   createTransport,
@@ -25,11 +25,15 @@ export type Member = {
   readonly pin: string | null;
 };
 
+export type Credentials = { readonly name: string; readonly password: string };
+
 export type Access = Member & {
   /** Members that take over if the first one fails. */
   readonly others?: readonly Member[];
-  /** null if the server does not require authentication. */
-  readonly user: { readonly name: string; readonly password: string } | null;
+  /** Not needed if the server does not require authentication. */
+  readonly user?: Credentials | null;
+  /** How long a member may be silent, and at most how long to wait for a new leader. */
+  readonly timeoutMs?: number;
   /** The token of a user who has signed in already. */
   readonly token?: string | undefined;
   /** `cacert`, `cert` and `key` are file paths. */
@@ -99,11 +103,11 @@ type HttpResponse = {
 type JsonObject = Readonly<Record<string, unknown>>;
 
 export async function openEtcd(access: Access): Promise<Etcd> {
-  const { user, others = [] } = access;
+  const { user = null, others = [], timeoutMs = callTimeoutMs } = access;
   const transports = new Map(
     [access, ...others].map((member) => [member.url, openTransport(member, access)]),
   );
-  const failover = createFailover([...transports.keys()]);
+  const failover = openMembers([...transports.keys()]);
   /**
    * A single URL may have several members behind it, as with `connect` or a load balancer, so its failures are retried
    * too. But until a member has responded the URL may simply be wrong, and the first failure is final.
@@ -118,19 +122,21 @@ export async function openEtcd(access: Access): Promise<Etcd> {
     }
 
     const transport = transports.get(url) ?? defaultTransport;
-    const response = await post({ url, transport, token, signal }, call).catch((cause: unknown) => {
-      if (cause instanceof ReadError) throw cause.cause;
-      if (cause instanceof TimeoutError)
-        return fail(describeTimeout(url), { cause, isTemporary: false });
-      const reason = describeError(signal.aborted ? signal.reason : cause);
-      const isTemporary = hasServed && isDisconnection(cause);
-      return fail(`${url}: ${reason}${pinAdvice(cause)}`, { cause, isTemporary });
-    });
+    const response = await post({ url, transport, token, signal, timeoutMs }, call).catch(
+      (cause: unknown) => {
+        if (cause instanceof ReadError) throw cause.cause;
+        if (cause instanceof TimeoutError)
+          return fail(cause.message, { cause, isTemporary: false });
+        const reason = describeError(signal.aborted ? signal.reason : cause);
+        const isTemporary = hasServed && isDisconnection(cause);
+        return fail(`${url}: ${reason}${pinAdvice(cause)}`, { cause, isTemporary });
+      },
+    );
     if (unavailableStatuses.includes(response.status)) {
       // An error code shows that this is a member, for example of a cluster that has only just started.
       const { code } = response.body ?? {};
       hasServed ||= typeof code === "string";
-      const cause = new RefusalError(describeRefusal(response), code, readCondition(response.body));
+      const cause = new RefusedError(describeRefusal(response), response.status, response.body);
       fail(cause.message, { cause, isTemporary: true });
     }
     if (!isFromEtcd(response, call)) fail(describeWrongServer(response), { isTemporary: false });
@@ -141,7 +147,7 @@ export async function openEtcd(access: Access): Promise<Etcd> {
   function send(call: Call): Promise<HttpResponse> {
     return failover.send((url, signal) => sendTo(url, call, signal), {
       kind: call.kind,
-      waitMs: electionMsMax,
+      waitMs: Math.min(electionMsMax, timeoutMs),
     });
   }
 
@@ -188,17 +194,10 @@ export async function openEtcd(access: Access): Promise<Etcd> {
   };
 }
 
-/** The server has refused a request. */
-export class RefusalError extends Error {
-  /** The error code of a node's own route, such as `members.behind`. */
-  readonly problemCode: unknown;
-  readonly condition: Condition | null;
-
-  constructor(message: string, problemCode: unknown, condition: Condition | null = null) {
-    super(message);
-    this.problemCode = problemCode;
-    this.condition = condition;
-  }
+/** Makes one call to etcd's JSON API over a connection of its own. @param path the part after `/v3/` */
+export async function callOnce(access: Access, path: string, body: object): Promise<JsonObject> {
+  const etcd = await openEtcd(access);
+  return await etcd.request(path, body).finally(etcd.close);
 }
 
 class TimeoutError extends Error {}
@@ -210,17 +209,18 @@ type Connection = {
   readonly transport: Transport;
   readonly token: string;
   readonly signal: AbortSignal;
+  readonly timeoutMs: number;
 };
 
 async function post(
-  { url, transport, token, signal }: Connection,
+  { url, transport, token, signal, timeoutMs }: Connection,
   call: Call,
 ): Promise<HttpResponse> {
   const { method = "POST", body, read } = call;
   const timeout = new AbortController();
   const timer = setTimeout(
-    () => timeout.abort(new TimeoutError(describeTimeout(url))),
-    callTimeoutMs,
+    () => timeout.abort(new TimeoutError(describeTimeout(url, timeoutMs))),
+    timeoutMs,
   );
   const isBytes = body instanceof Uint8Array;
   const payload = isBytes ? body : JSON.stringify(body);
@@ -277,15 +277,15 @@ function describeWrongServer({ url, status }: HttpResponse): string {
   return `${url} is not a member of a cluster (unexpected response with status ${status}); expected an etcd client URL`;
 }
 
-function describeTimeout(url: string): string {
-  return `${url}: no response in ${callTimeoutMs / 1_000} s; check that the member is running, or name several members with --cluster`;
+function describeTimeout(url: string, timeoutMs: number): string {
+  return `${url}: no response in ${timeoutMs / 1_000} s; check that the member is running, or name several members with --cluster`;
 }
 
 function requireSuccess(response: HttpResponse): Readonly<Record<string, unknown>> {
   const fields = response.body;
-  const { error, code } = fields ?? {};
+  const { error } = fields ?? {};
   if (fields !== null && response.status === 200 && error === undefined) return fields;
-  throw new RefusalError(describeRefusal(response), code, readCondition(fields));
+  throw new RefusedError(describeRefusal(response), response.status, fields);
 }
 
 function describeRefusal(response: HttpResponse): string {

@@ -7,8 +7,8 @@ import { signUpload } from "../../../node/src/services/content/uploaders.ts";
 import { type Signer, signCall, signerAddress } from "../../../node/src/services/signed.ts";
 import type { Domain } from "../../../node/src/services/typedCall.ts";
 import { openClient, type TransferOptions, transferBytes } from "../../clusterAccess/client.ts";
-import { createFailover } from "../../clusterAccess/failover.ts";
 import { fetchDomain } from "../../clusterAccess/identify.ts";
+import { openMembers } from "../../clusterAccess/members.ts";
 
 /** `contract`: the cluster's membership contract. */
 export type Market = Domain & {
@@ -62,7 +62,7 @@ export async function openMarket({
   const { call } = client.service<never>() as unknown as {
     call(route: string, options: object): Promise<never>;
   };
-  const failover = createFailover(members, { discovers: true });
+  const failover = openMembers(members, { discovers: true });
   const address = signerAddress(signer);
   const signTypedData: Account["signTypedData"] = async ({ message: { route, body, nonce } }) =>
     signCall(signer, domain, { route, body: JSON.parse(body), nonce: Number(nonce) }).signature;

@@ -2,8 +2,8 @@
 import { expect, test } from "vitest";
 import { DoNotRetryError } from "../../../node/client/errors.ts";
 import { openClient, transferBytes } from "../../../scripts/clusterAccess/client.ts";
-import { createFailover } from "../../../scripts/clusterAccess/failover.ts";
 import { fetchDomain } from "../../../scripts/clusterAccess/identify.ts";
+import { openMembers } from "../../../scripts/clusterAccess/members.ts";
 import { main as runDeployment } from "../../../scripts/commands/deployment/main.ts";
 import { describeError } from "../../../scripts/lib/failure.ts";
 import { serveHttp } from "../../support/servers.ts";
@@ -22,7 +22,7 @@ function listDeployments(members: readonly string[]): Promise<unknown> {
 }
 
 function download(members: readonly string[]): Promise<Uint8Array> {
-  return transferBytes({ failover: createFailover(members) }, "GET", "/ipfs/any", {});
+  return transferBytes({ failover: openMembers(members) }, "GET", "/ipfs/any", {});
 }
 
 test.each(["{}", "<html></html>"])(
@@ -47,7 +47,7 @@ test("a download goes on at a discovered member if the only given one is cut off
     if (url === "/members") response.end(JSON.stringify([{ endpoint: other, role: "leader" }]));
     else response.writeHead(503).end("{}");
   });
-  const failover = createFailover([given], { discovers: true });
+  const failover = openMembers([given], { discovers: true });
   const bytes = await transferBytes({ failover }, "GET", "/ipfs/any", {});
   expect(Buffer.from(bytes).toString()).toBe('"served"');
 });
@@ -60,7 +60,7 @@ test("a refusal with 404 does not wait for a member that is down", async () => {
     response.writeHead(404, { "content-type": "application/problem+json" });
     response.end(JSON.stringify(problem));
   });
-  const failover = createFailover([refused, member]);
+  const failover = openMembers([refused, member]);
   await expect(transferBytes({ failover }, "GET", "/api/v1/jobs/c9", {})).rejects.toThrow(
     "job.unknown",
   );

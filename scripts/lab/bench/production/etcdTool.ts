@@ -1,11 +1,12 @@
 /** Runs etcd's own load generator, `benchmark`, against both systems: without TLS and logins, and then with both. */
+
 import { execFile } from "node:child_process";
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { callEtcd } from "../../../clusterAccess/callEtcd.ts";
 import { anyKey } from "../../../clusterAccess/tls.ts";
 import { printError } from "../../../lib/terminal.ts";
+import { callOnce } from "../../../operations/store/etcd.ts";
 import { startDstackCluster } from "../dstackCluster.ts";
 import { startEtcd } from "../etcd.ts";
 import { awaitLeader, waitUntilQuiet } from "../scale/members.ts";
@@ -95,7 +96,7 @@ async function startPlainSystems(
 async function putKey({ urls: [url = ""] }: BenchSystem, isSecured: boolean): Promise<void> {
   const token = isSecured ? await signIn(url, benchUser) : "";
   const body = { key: btoa(readKey), value: btoa("v".repeat(256)) };
-  await callEtcd({ url, token, pin: anyKey, timeoutMs: 60_000 }, "kv/put", body);
+  await callOnce({ url, token, pin: anyKey, timeoutMs: 60_000 }, "kv/put", body);
 }
 
 /** @returns the calls a second. Rejects if a call failed, because the tool's rate leaves those out. */

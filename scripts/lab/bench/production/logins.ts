@@ -1,7 +1,8 @@
 /** The users of both systems. Loads run as a user who is not root, because root skips the permission check. */
+
 import { z } from "zod";
-import { authenticate, type Credentials, callEtcd } from "../../../clusterAccess/callEtcd.ts";
 import { anyKey } from "../../../clusterAccess/tls.ts";
+import { type Credentials, callOnce } from "../../../operations/store/etcd.ts";
 
 export type KeyRanges = readonly { readonly key: string; readonly range_end: string }[];
 
@@ -25,9 +26,9 @@ export async function enablePermissions(url: string): Promise<string> {
 /** A cluster in the production shape does not need this, because it starts with permissions. */
 export async function enableLogins(url: string, root: Credentials): Promise<void> {
   const target = { ...connection, url };
-  await callEtcd(target, "auth/user/add", root);
-  await callEtcd(target, "auth/user/grant", { user: root.name, role: "root" });
-  await callEtcd(target, "auth/enable", {});
+  await callOnce(target, "auth/user/add", root);
+  await callOnce(target, "auth/user/grant", { user: root.name, role: "root" });
+  await callOnce(target, "auth/enable", {});
 }
 
 export async function addBenchUser(
@@ -35,26 +36,27 @@ export async function addBenchUser(
   root: Credentials,
   ranges: KeyRanges = benchRanges,
 ): Promise<void> {
-  const asRoot = await authenticate({ ...connection, url }, root);
+  const asRoot = { ...connection, url, token: await signIn(url, root) };
   const { name } = benchUser;
-  await callEtcd(asRoot, "auth/user/add", benchUser);
-  await callEtcd(asRoot, "auth/role/add", { name });
+  await callOnce(asRoot, "auth/user/add", benchUser);
+  await callOnce(asRoot, "auth/role/add", { name });
   for (const range of ranges) {
-    await callEtcd(asRoot, "auth/role/grant", { name, perm: { permType: "READWRITE", ...range } });
+    await callOnce(asRoot, "auth/role/grant", { name, perm: { permType: "READWRITE", ...range } });
   }
-  await callEtcd(asRoot, "auth/user/grant", { user: name, role: name });
+  await callOnce(asRoot, "auth/user/grant", { user: name, role: name });
 }
 
 /** @returns the token */
 export async function signIn(url: string, credentials: Credentials): Promise<string> {
-  return (await authenticate({ ...connection, url }, credentials)).token;
+  const response = await callOnce({ ...connection, url }, "auth/authenticate", credentials);
+  return (response as { readonly token: string }).token;
 }
 
 /** Discards the whole history. */
 export async function compact(url: string, rootToken: string): Promise<void> {
   const asRoot = { ...connection, url, token: rootToken };
   // The put makes a revision that is certainly not compacted yet.
-  const response = await callEtcd(asRoot, "kv/put", { key: btoa("compaction") });
+  const response = await callOnce(asRoot, "kv/put", { key: btoa("compaction") });
   const { revision } = revisionSchema.parse(response).header;
-  await callEtcd(asRoot, "kv/compaction", { revision, physical: true });
+  await callOnce(asRoot, "kv/compaction", { revision, physical: true });
 }

@@ -1,15 +1,16 @@
 /** Starts both systems as they are deployed: with TLS for clients and between members, and with permissions. */
+
 import { generateKeyPairSync } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { createSelfSignedCertificate } from "../../../../node/src/transport/certificate.ts";
-import type { Credentials } from "../../../clusterAccess/callEtcd.ts";
 import { host } from "../../../clusterAccess/ports.ts";
 import type { Command } from "../../../lib/child.ts";
 import { compileCacheEnvironment } from "../../../lib/compileCache.ts";
 import { startAppAgent } from "../../../local/app/agent.ts";
 import { grantRoles } from "../../../local/app/grantRoles.ts";
+import type { Credentials } from "../../../operations/store/etcd.ts";
 import { startDstackCluster } from "../dstackCluster.ts";
 import { startEtcd } from "../etcd.ts";
 import { reportExits } from "../scale/clusters.ts";

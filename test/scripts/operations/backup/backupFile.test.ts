@@ -16,6 +16,7 @@ import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { reader, writer, writtenSoFar } from "../../../../node/src/store/codec.ts";
 import { readRecord, writeRecord } from "../../../../node/src/store/snapshot.ts";
 import type { Version } from "../../../../node/src/store/version.ts";
+import { RefusedError } from "../../../../scripts/clusterAccess/request.ts";
 import type { BackupSource } from "../../../../scripts/operations/backup/backupFile.ts";
 import { decryptInput } from "../../../../scripts/operations/backup/decrypt.ts";
 import { DamageError } from "../../../../scripts/operations/backup/frames.ts";
@@ -26,7 +27,6 @@ import {
 } from "../../../../scripts/operations/backup/privateState.ts";
 import { checkSigners } from "../../../../scripts/operations/backup/signers.ts";
 import { toSavedRoster } from "../../../../scripts/operations/receipts/roster.ts";
-import { RefusalError } from "../../../../scripts/operations/store/etcd.ts";
 import { CopyError } from "../../../../scripts/operations/store/input.ts";
 import { base64 } from "../../../node/http/etcd/client.ts";
 import { createBackupCluster, toFile } from "../../../support/backupCluster.ts";
@@ -298,7 +298,10 @@ test("a backup of format 1 that a real cluster wrote still opens", async () => {
 test.for([
   { response: { owners: [{ owner: "a", keys: 0 }] }, problem: null },
   { response: { owners: [{ owner: "a", keys: 1 }] }, problem: "has private state (a)" },
-  { response: new RefusalError("no leader", "node.unavailable"), problem: "no leader" },
+  {
+    response: new RefusedError("no leader", 503, { code: "node.unavailable" }),
+    problem: "no leader",
+  },
 ])(
   "a move goes on only if the old cluster reports no private keys: $problem",
   async ({ response, problem }) => {

@@ -1,7 +1,7 @@
 /** Commands prefer healthy members, and move on when one fails. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { createFailover, MemberError } from "../../../scripts/clusterAccess/failover.ts";
 import { checkHealth, orderByHealth } from "../../../scripts/clusterAccess/health.ts";
+import { MemberError, openMembers } from "../../../scripts/clusterAccess/members.ts";
 import { serveHttp } from "../../support/servers.ts";
 
 const healthy = () => serveHttp((_request, response) => response.end('{"health":"true"}'));
@@ -61,7 +61,7 @@ function failing(errors: Readonly<Record<string, Error[]>>) {
   return {
     asked,
     request,
-    failover: createFailover(Object.keys(errors).map((name) => `http://${name}/`)),
+    failover: openMembers(Object.keys(errors).map((name) => `http://${name}/`)),
   };
 }
 
@@ -96,7 +96,7 @@ test("failover waits and retries only after a temporary failure", async () => {
   expect(await electing.failover.send(electing.request, { waitMs })).toBe("b");
   const down = failing({ a: [failure("a is down")], b: [failure("b is down")] });
   await expect(down.failover.send(down.request, { waitMs })).rejects.toMatchObject({
-    message: "a is down; b is down",
+    message: "no member can be called: http://a (a is down), http://b (b is down)",
     outcome: "definite",
     cause: failure("b is down"),
   });
@@ -104,7 +104,7 @@ test("failover waits and retries only after a temporary failure", async () => {
 
 test("a request without a timeout fails over from a paused member", async () => {
   const members = [await paused(), await healthy()];
-  const respondingMember = await createFailover(members).send((member, signal) =>
+  const respondingMember = await openMembers(members).send((member, signal) =>
     fetch(member, { signal }).then(
       () => member,
       (error: unknown) => Promise.reject(failure(String(error))),
@@ -120,7 +120,7 @@ test("a stream stays at an unhealthy member until another one is healthy", async
     response.writeHead(checks === 1 ? 503 : 200).end('{"health":"true"}');
   });
   const member = await cutOff();
-  const failover = createFailover([member, other]);
+  const failover = openMembers([member, other]);
   const { signal, stop } = failover.watch(member);
   onTestFinished(stop);
   await expect.poll(() => signal.aborted).toBe(true);

@@ -1,13 +1,13 @@
 import { createServer } from "node:https";
 import { json } from "node:stream/consumers";
 import { expect, test } from "vitest";
-import { errors } from "../../../node/src/stateMachine/etcd/errors.ts";
-import { createTlsIdentity } from "../../../node/src/transport/identity.ts";
-import { authenticate } from "../../../scripts/clusterAccess/callEtcd.ts";
-import { PinMismatchError } from "../../../scripts/clusterAccess/tls.ts";
-import { createRootLogin } from "../../../scripts/lab/rootLogin.ts";
-import { writeFirstKey } from "../../../scripts/operations/provision/firstKey.ts";
-import { listenLocally } from "../../support/servers.ts";
+import { errors } from "../../../../node/src/stateMachine/etcd/errors.ts";
+import { createTlsIdentity } from "../../../../node/src/transport/identity.ts";
+import { PinMismatchError } from "../../../../scripts/clusterAccess/tls.ts";
+import { createRootLogin } from "../../../../scripts/lab/rootLogin.ts";
+import { writeFirstKey } from "../../../../scripts/operations/provision/firstKey.ts";
+import { callOnce } from "../../../../scripts/operations/store/etcd.ts";
+import { listenLocally } from "../../../support/servers.ts";
 
 /** Accepts only the password "right", and records each call's path and token. */
 async function startMember() {
@@ -17,7 +17,7 @@ async function startMember() {
   const server = createServer({ cert, key }, async (request, response) => {
     calls.push(`${request.url} ${request.headers.authorization ?? "without a token"}`);
     const { password = "right" } = (await json(request)) as { password?: string };
-    if (password === "right") response.end('{"token":"issued"}');
+    if (password === "right") response.end('{"header":{},"token":"issued"}');
     else response.writeHead(400).end(JSON.stringify({ message: errors.authFailed[0] }));
   });
   const endpoint = `https://127.0.0.1:${await listenLocally(server)}`;
@@ -28,7 +28,9 @@ test("a password is not sent to a member with another key", async () => {
   const { endpoint, calls } = await startMember();
   const target = { url: endpoint, pin: "sha256//other", timeoutMs: 30_000 };
   const root = { name: "root", password: "right" };
-  await expect(authenticate(target, root)).rejects.toThrow(PinMismatchError);
+  await expect(callOnce(target, "auth/authenticate", root)).rejects.toMatchObject({
+    cause: expect.any(PinMismatchError),
+  });
   expect(calls).toEqual([]);
 });
 
