@@ -128,7 +128,7 @@ test("members serve for 70 hours with expired collateral, and return by themselv
     restore();
     return reply;
   });
-  const expiresMs = (Math.floor(Date.now() / hourMs) + 2) * hourMs;
+  const expiresMs = (Math.floor(Date.now() / hourMs) + 3) * hourMs;
   pccs.state.now = new Date(expiresMs - 30 * dayMs + hourMs);
   const bed = createTestBed(members, 3);
   const variables = { TLS: "attested", PCCS_URL: pccs.url, REATTEST_EVERY_MS: "1000" };
@@ -144,8 +144,10 @@ test("members serve for 70 hours with expired collateral, and return by themselv
   });
 
   pccs.state.faults = ["unavailable"];
+  // Collateral expires at a full hour, so the time left would depend on the minute in which the test runs.
+  skip(bed, expiresMs - hourMs - Date.now());
   await until(async () =>
-    expect(await runDoctor(first)).toMatch(/^doubtful: .*collateral.* in 3 days, 2 hours$/),
+    expect(await runDoctor(first)).toMatch(/^doubtful: .*collateral.* in 3 days, 1 hour$/),
   );
   skip(bed, expiresMs + 70 * hourMs - Date.now());
   await until(async () => {
