@@ -1,12 +1,11 @@
 /** The handlers of the routes with which a client audits the cluster: `/log`, `/receipts`, `/proof` and `/attestation`. */
 import type { Context } from "hono";
-import { quoted } from "../../errors.ts";
 import { listKeysWithOption } from "../../framework/command.ts";
-import { CallError, overloaded } from "../../runtime/calls/calls.ts";
-import type { Consistency, LogPage, LogRecord, MayRead } from "../../runtime/nodeApi.ts";
+import { overloaded } from "../../runtime/calls/calls.ts";
+import type { LogPage, LogRecord, MayRead } from "../../runtime/nodeApi.ts";
 import { toProofJson } from "../../runtime/proofs/proof.ts";
 import { rangeBytesMax } from "../../stateMachine/limits.ts";
-import { type Bytes, isWithin, keyAfter, singleKey } from "../../store/bytes.ts";
+import { isWithin, keyAfter } from "../../store/bytes.ts";
 import { findEmbeddedKey, isPrivateKey } from "../../store/privateKeys.ts";
 import type { Steps } from "../../store/steps.ts";
 import { createDenialHandler, createReadFilter, readCallerRights } from "../auth/caller.ts";
@@ -101,28 +100,27 @@ export async function proof(
   const isPublic = listKeysWithOption("provable", dependencies.services).some((keys) =>
     isWithin(key, keys),
   );
-  if (!isPublic) await requireReadable(dependencies, context, key);
+  if (!isPublic) await requireRoot(dependencies, context);
   const release = dependencies.proofShares.tryAcquire(getClientNetwork(context.env?.incoming));
   if (release === null) throw overloaded("too many proof requests are already in progress");
   const signed = await dependencies.service.proof(key).finally(release);
-  // Check again, because the proof may be for a later state, in which this caller may no longer read the key.
-  // A proof of absence is not public: it has the hash of another key's name, against which guesses can be tested.
-  if (!isPublic || signed.proof.held === null) await requireReadable(dependencies, context, key);
+  // Check again, because the proof may be for a later state, in which this caller is no longer root.
+  if (!isPublic || signed.proof.held === null) await requireRoot(dependencies, context);
   return dependencies.jobs(() => jsonResponse(toProofJson(signed)));
 }
 
-async function requireReadable(
-  { service }: AppOptions,
-  context: Context,
-  key: Bytes,
-  consistency: Consistency = "local",
-): Promise<void> {
-  const rights = await readCallerRights(service, getCredentials(context), consistency);
-  if (createReadFilter(rights)({ ...singleKey(key), space: "data" })) return;
-  const reason = `permission denied: ${quoted(Buffer.from(key, "latin1").toString())}`;
-  createDenialHandler(getCredentials(context))(
-    new CallError({ code: "command.denied", reason }, reason),
-  );
+/**
+ * A key's position in the tree is the hash of its name, and a proof shows which positions near it are taken. So a caller
+ * who can choose a key could test whether a key with a guessed name exists anywhere in the state.
+ */
+async function requireRoot({ service }: AppOptions, context: Context): Promise<void> {
+  const credentials = getCredentials(context);
+  const rights = await readCallerRights(service, credentials);
+  try {
+    rights.requireRoot();
+  } catch (error) {
+    createDenialHandler(credentials)(error);
+  }
 }
 
 /** Report data has 64 bytes, and this boot's statement takes 32 of them. */

@@ -142,6 +142,15 @@ test("anyone gets the proof of a provable row, but no proof of absence with anot
   expect((await root(`${route}absent`)).body).toMatchObject({ held: null });
 });
 
+test("a user gets no proof of their own keys, because its path would reveal other keys' names", async () => {
+  const { root, anna } = await serveClub("shop/");
+  expect((await anna("POST /v3/kv/put", toPut("shop/own"))).status).toBe(200);
+  for (const key of ["shop/own", "shop/absent"]) {
+    expect((await anna(`GET /proof?key=${key}`)).status).toBe(403);
+    expect((await root(`GET /proof?key=${key}`)).status).toBe(200);
+  }
+});
+
 test("root cannot plant rows for a table that a later version will declare", async () => {
   const { root } = await serveClub();
   expect((await root("POST /v3/kv/put", toPut("dstack-cluster/club/later/a"))).text).toContain(
