@@ -21,6 +21,7 @@ import {
   requireReadyAgain,
   requireRoom,
   requireRunnable,
+  requireSignInAtLeader,
   requireValidInput,
   toCheckedRequest,
 } from "./admission.ts";
@@ -98,10 +99,10 @@ export function toCallCommand(route: string, { params, query, body }: CallInputs
 export function toRequest(
   service: Pick<AnyService, "name">,
   command: Command,
-  { caller, idempotencyKey }: Pick<Request, "caller" | "idempotencyKey">,
+  { caller, visitor, idempotencyKey }: Pick<Request, "caller" | "visitor" | "idempotencyKey">,
 ): Request {
   const text = toUtf8(JSON.stringify(command));
-  return { caller, idempotencyKey, service: handlerName(service), command: text };
+  return { caller, visitor, idempotencyKey, service: handlerName(service), command: text };
 }
 
 export type Result = { readonly status: number; readonly body: string };
@@ -116,16 +117,7 @@ function createHandler(service: AnyService, host: Host, findCommand: FindCommand
   const hosted: Hosted = { service, tenant, host, findCommand, overdrafts, blockedBy: null };
   return (transaction, text, stage) => {
     const command = JSON.parse(fromUtf8(text) ?? "") as Command;
-    if (stage === "repeat") {
-      // Only calls have an idempotency key, so this is a call.
-      const [, route, , , body] = command as Extract<Command, readonly ["call", ...unknown[]]>;
-      requireCallPermission(
-        transaction.rights,
-        service,
-        findCallOrPlaceholder(findCommand, route, body),
-      );
-      return { kind: "applied", result: "" };
-    }
+    if (stage === "repeat") return checkRepetition(hosted, transaction, command);
     if (command[0] === "move") {
       moveRows(service, transaction, host.listOtherMembers?.() ?? []);
       return { kind: "applied", result: "204" };
@@ -167,6 +159,21 @@ function createHandler(service: AnyService, host: Host, findCommand: FindCommand
       host.onDuration(service.name, description, host.nowMs() - startMs);
     }
   };
+}
+
+/** Checks that the caller may still make a call whose response is stored. @throws EtcdError permissionDenied, userEmpty */
+function checkRepetition(hosted: Hosted, transaction: Transaction, command: Command): Outcome {
+  // Only calls have an idempotency key, so this is a call.
+  const [, route, , , body] = command as Extract<Command, readonly ["call", ...unknown[]]>;
+  const call = findCallOrPlaceholder(hosted.findCommand, route, body);
+  requireCallPermission(transaction.rights, hosted.service, call);
+  try {
+    requireSignInAtLeader(hosted.service, call, transaction);
+    return { kind: "applied", result: "" };
+  } catch (error) {
+    if (!isRefusal(error)) throw error;
+    return toRefusalOutcome(error, command);
+  }
 }
 
 /** @returns the response */

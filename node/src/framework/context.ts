@@ -14,6 +14,7 @@ import { giveUpAsService } from "./giveUp.ts";
 import { hasPrivateFields } from "./privateTables.ts";
 import { readRecoveryOffset, withRecovery } from "./recovery.ts";
 import type { Effect, Timer } from "./service.ts";
+import { toEndedSignInsKey } from "./signIns.ts";
 import {
   createTableAccessor,
   createValueAccessor,
@@ -99,6 +100,8 @@ export function createCommandContext(
         );
       draft.eraseHistory();
     },
+    endSignIns: (address: string) =>
+      draft.put("data", toEndedSignInsKey(service, address), toBytes(String(sequence))),
     attempt: <Result>(operation: () => Result) => draft.attempt(operation),
     giveUp: (id: string) => giveUpAsService(draft, service, id),
     cancel(id: string) {

@@ -30,7 +30,11 @@ export type Uploads = {
 };
 
 /** Describes one call. The route, the schemas and `about` are also used to generate the call's page in `/docs`. */
-export type CallOptions<Body extends z.ZodType, Query extends z.ZodType> = {
+export type CallOptions<
+  Body extends z.ZodType,
+  Query extends z.ZodType,
+  SignedIn extends boolean = boolean,
+> = {
   /** Schema of the JSON body. Without it the call takes no body. */
   readonly body?: Body;
   /** Schema of the URL's query. Each parameter arrives as a string. */
@@ -44,6 +48,11 @@ export type CallOptions<Body extends z.ZodType, Query extends z.ZodType> = {
    * signature themselves.
    */
   readonly open?: boolean;
+  /**
+   * Anyone who has signed in from a web page may make this call, and nobody else. `caller` is their address. The call is
+   * only served sealed, so no gateway can read it.
+   */
+  readonly signedIn?: SignedIn;
   /**
    * For a raw route other than GET: running it twice does no harm, or its handler honours `Idempotency-Key`. Clients may
    * then repeat it. Otherwise the route refuses that header, and the client library sends the call once.
@@ -100,7 +109,10 @@ export type PrecheckContext<Body> = Pick<
 export type Asking<Params, Query> = {
   readonly params: Params;
   readonly query: Query;
-  /** The name of the authenticated store user; null for any other caller. */
+  /**
+   * In a `signedIn` route, the address of the page's user. In any other route, the name of the authenticated store user,
+   * or null.
+   */
   readonly caller: string | null;
   /**
    * Ends the call with a problem document. Nothing is written.
@@ -111,6 +123,11 @@ export type Asking<Params, Query> = {
    */
   refuse(status: number, code: string, details?: Readonly<Record<string, unknown>>): never;
 };
+
+/** A `signedIn` route always has a caller. */
+export type SignedInCaller<SignedIn extends boolean> = [SignedIn] extends [true]
+  ? { readonly caller: string }
+  : unknown;
 
 /** The cluster that runs this service, as the leader reads it from the contract. */
 export type Cluster = {

@@ -3,7 +3,8 @@
  *
  * Layout: version 2 (1 byte); the caller's name in UTF-8, the service's name and the idempotency key, each after its
  * length (2 bytes, 0 for none); the rest is the command in the service's own encoding. Version 3 has a `Forwarding` after
- * its first byte: the id (16 bytes) and the term (6).
+ * its first byte: the id (16 bytes) and the term (6). In place of the caller's name, a visitor has the byte 255, which no
+ * UTF-8 contains, and then its JSON.
  */
 import { createBlockAllocator } from "../consensus/state/allocate.ts";
 import { type Term, term } from "../consensus/state/ids.ts";
@@ -23,6 +24,8 @@ import { saltBytes } from "../store/writes.ts";
 export type Request = {
   /** The user whose permissions count. The member that received the request has authenticated the name. */
   readonly caller: string | null;
+  /** Set only without a `caller`. The member that received the request has checked the session's signature. */
+  readonly visitor?: Visitor | undefined;
   readonly service: string;
   readonly idempotencyKey: string | null;
   /** One character per byte. */
@@ -30,6 +33,19 @@ export type Request = {
   /** Set by `decodeRequest`, on the leader. */
   readonly forwarding?: Forwarding | undefined;
 };
+
+/** Somebody who has signed in from a web page. To the store, a visitor is an anonymous caller. */
+export type Visitor = {
+  /** 0x-hex in lower case. */
+  readonly address: string;
+  /** The `index` of the cluster's last command before the sign-in. */
+  readonly index: number;
+  /** The cluster time at which the session expires. */
+  readonly endsMs: number;
+};
+
+export const sessionMs = 7 * 86_400_000;
+export const visitorMark = "\xff";
 
 /** Lets the follower that forwards a request find its outcome in the log (forwardedWrites.ts). */
 export type Forwarding = {
@@ -53,14 +69,15 @@ const allocateRequest = createBlockAllocator();
 
 /** Expects printable ASCII within the lengths above, which was checked when the request came in. */
 export function encodeRequest(request: Request, forwarding?: Forwarding): Uint8Array {
-  const { caller, service, idempotencyKey, command } = request;
+  const { caller, visitor, service, idempotencyKey, command } = request;
+  const sender = visitor ? visitorMark + toUtf8(JSON.stringify(visitor)) : toUtf8(caller ?? "");
   const output = scratchWriter();
   writeNumber(output, forwarding === undefined ? layoutVersion : forwardedLayoutVersion, 1);
   if (forwarding !== undefined) {
     writeCharacters(output, forwarding.id);
     writeNumber(output, forwarding.term, 6);
   }
-  for (const text of [toUtf8(caller ?? ""), service, idempotencyKey ?? ""]) {
+  for (const text of [sender, service, idempotencyKey ?? ""]) {
     writeNumber(output, text.length, 2);
     writeCharacters(output, text);
   }
@@ -79,11 +96,14 @@ export function decodeRequest(bytes: Uint8Array): Request | null {
   const forwarding = isForwarded
     ? { id: toBytes(readCharacters(saltBytes)), term: term(readNumber(input, 6)) }
     : undefined;
-  const caller = fromUtf8(readPrefixedText());
+  const sender = readPrefixedText();
+  const visitor = sender.startsWith(visitorMark) ? parseVisitor(sender.slice(1)) : undefined;
+  const caller = visitor ? "" : fromUtf8(sender);
   const [service, key] = [readPrefixedText(), readPrefixedText()];
   if (input.failed || caller === null || !isPrintable(service) || !isPrintable(key)) return null;
   return {
     caller: caller === "" ? null : caller,
+    visitor,
     service,
     idempotencyKey: key === "" ? null : key,
     command: decodeLatin1(bytes, input.offset, bytes.length),
@@ -100,6 +120,14 @@ export function decodeRequest(bytes: Uint8Array): Request | null {
     const text = decodeLatin1(bytes, input.offset, Math.min(end, bytes.length));
     input.offset = end;
     return text;
+  }
+}
+
+function parseVisitor(text: string): Visitor | undefined {
+  try {
+    return JSON.parse(fromUtf8(text) ?? "") as Visitor;
+  } catch {
+    return undefined;
   }
 }
 

@@ -2,6 +2,7 @@
  * One command that runs on the leader's newest state. It reads that state with its own writes, and
  * these writes become the log entry.
  */
+
 import type { Term } from "../consensus/state/ids.ts";
 import {
   type Bytes,
@@ -50,6 +51,7 @@ import { protectionKey } from "./owners/protectionRecord.ts";
 import { requireRoomForPut } from "./owners/requireRoomForPut.ts";
 import { findRowKind } from "./owners/rowKinds.ts";
 import { isFull, type Quota } from "./quota.ts";
+import type { Visitor } from "./request.ts";
 
 /** The command's position in the log. */
 export type EntryPosition = {
@@ -105,6 +107,7 @@ export type Transaction = {
   readonly lookup: Lookup;
   /** The user's name; null if not signed in. */
   readonly caller: string | null;
+  readonly visitor?: Visitor | undefined;
   /** The caller's rights. */
   readonly rights: Rights;
   /**
@@ -147,6 +150,7 @@ export type TransactionOptions = {
   readonly makeSalt: MakeSalt;
   readonly leaseTimes: LeaseTimes;
   readonly caller: string | null;
+  readonly visitor?: Visitor | undefined;
   readonly externalAuth: ExternalAuth;
   /** Once the quota is exceeded, puts of clients' keys are refused. */
   readonly quota: Quota;
@@ -182,6 +186,7 @@ export function beginTransaction(
     makeSalt,
     leaseTimes,
     caller,
+    visitor,
     externalAuth,
     quota,
     sha256,
@@ -274,6 +279,7 @@ export function beginTransaction(
     leaseTimes,
     lookup,
     caller,
+    visitor,
     rights: resolveRights(lookup, caller),
     requireWritesFit,
     *undo() {

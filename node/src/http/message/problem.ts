@@ -32,6 +32,8 @@ export type RequestFault =
   | { readonly code: "request.timeout" }
   /** There is no token, or one that is invalid or has expired. */
   | { readonly code: "request.unauthorized"; readonly condition?: "noToken" }
+  /** A page's session is missing, false or over. */
+  | { readonly code: "session.invalid" }
   /** A login without a valid proof, or for somebody who is not a user. */
   | { readonly code: "login.refused" }
   | {
@@ -81,6 +83,7 @@ export const problems = {
     title: "Unsupported content encoding",
   },
   "request.unauthorized": { status: 401, outcome: "definite", title: "No valid token" },
+  "session.invalid": { status: 401, outcome: "definite", title: "Not signed in" },
   "login.refused": { status: 401, outcome: "definite", title: "The login was refused" },
   "request.timeout": {
     status: 408,

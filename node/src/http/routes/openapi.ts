@@ -289,6 +289,8 @@ function describePermission({
   call,
 }: NonNullable<RouteDescription["declared"]>): string {
   if (call.options.open === true) return "Open to anyone, even when authentication is enabled.";
+  if (call.options.signedIn === true)
+    return "Only for sealed calls by a web page's signed-in user.";
   const right = isWrite(call) ? "write" : "read";
   const key = serviceKey(definition.name);
   return `When authentication is enabled, requires permission to ${right} \`${key}\` or \`${key}/${call.route}\`.`;

@@ -14,7 +14,9 @@ export function openPublicRoutes(
   services: readonly AnyService[],
   routes: readonly string[],
 ): readonly AnyService[] {
-  const listed = routes.map((route) => findCall(services, route));
+  const listed = routes
+    .map((route) => findCall(services, route))
+    .filter((call) => call?.options.signedIn !== true);
   const open = (call: Call): Call =>
     listed.includes(call)
       ? { ...call, isPublic: true, options: { ...call.options, open: true } }
@@ -31,6 +33,9 @@ export function findPublicRoutesProblem(
   services: readonly AnyService[],
   routes: readonly string[],
 ): string | null {
+  const sealed = routes.filter((route) => findCall(services, route)?.options.signedIn === true);
+  if (sealed.length > 0)
+    return `PUBLIC_ROUTES: ${sealed.join(", ")} cannot be public, because a signedIn route is only served sealed: remove it, and list the page's origin in SITES`;
   const unknown = routes.filter(
     (route) => !ownRoutes.includes(route) && !findCall(services, route),
   );

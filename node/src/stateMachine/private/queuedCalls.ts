@@ -27,7 +27,7 @@ const servicePrefix = "service/";
 export type Admission = {
   /** The leader of another term may run another release of the service. */
   readonly term: number;
-  /** null for a caller that is not a user. */
+  /** The handler's `caller`. */
   readonly user: string | null;
   readonly isAnonymous: boolean;
   /** At a later leader, the call waits while the service is larger than this; null for no limit. */
@@ -37,7 +37,7 @@ export type Admission = {
 export type QueuedCall = {
   /** Members find the call's outcome in the log by this id (forwardedWrites.ts). */
   readonly id: Bytes;
-  readonly request: Pick<Request, "caller" | "service" | "command">;
+  readonly request: Pick<Request, "caller" | "visitor" | "service" | "command">;
   /** The hashes of the idempotency key and the command; null without such a key. */
   readonly identity: {
     readonly storedKey: string;
@@ -76,8 +76,8 @@ export function listCallKeys(
 
 /** Layout: one line of JSON, and then the command. */
 export function encodeCall({ id, request, identity, admission }: QueuedCall): Bytes {
-  const { caller, service, command } = request;
-  const head = { id, request: { caller, service }, identity, admission };
+  const { caller, visitor, service, command } = request;
+  const head = { id, request: { caller, visitor, service }, identity, admission };
   return toBytes(`${toUtf8(JSON.stringify(head))}\n${command}`);
 }
 
