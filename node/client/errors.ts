@@ -86,7 +86,7 @@ export class UnconfirmedError extends CallError {
  */
 export class DoNotRetryError extends Error {}
 
-/** An error of the member that relays an oblivious call. */
+/** An error outside the encryption: of the member that relays an oblivious call, or of a page's gateway. */
 export class RelayError extends Error {
   readonly outcome: Outcome;
   /** How long to avoid this member, from its `Retry-After` header. */

@@ -22,9 +22,9 @@ import type { KeyCheck } from "./keys.ts";
 import { createMembers } from "./members.ts";
 import { createObliviousSender } from "./oblivious.ts";
 import { buildRequest, type CallInput, type CallOptions } from "./request.ts";
-import { type Connection, callWithRetries } from "./retries.ts";
+import { type Connection, callWithRetries, parseResult } from "./retries.ts";
 import { type Account, withSignatures } from "./signed.ts";
-import { type Change, watch } from "./watch.ts";
+import { type Change, type WatchOptions, watch } from "./watch.ts";
 
 export type ClientOptions = {
   /** URLs of some members. The client discovers the remaining members through them. */
@@ -78,7 +78,7 @@ export type ServiceClient<Of extends Declared> = {
   /** Yields the whole table, and then each of its changes once and in order, whichever member serves it. */
   watch<Route extends WatchRoutes<Of>>(
     route: Route,
-    ...args: OptionalIfEmpty<CallArguments<CallsOf<Of>[Route]> & CallOptions>
+    ...args: OptionalIfEmpty<CallArguments<CallsOf<Of>[Route]> & WatchOptions>
   ): AsyncGenerator<Change<RowOf<CallsOf<Of>[Route]>>, void, undefined>;
 };
 
@@ -165,10 +165,6 @@ export function createClient(options: ClientOptions): Cluster {
       fetchText("GET /receipts/:index", { ...callOptions, params: { index: String(index) } }),
     proof: (key, callOptions) => fetchText("GET /proof", { ...callOptions, query: { key } }),
   };
-}
-
-async function parseResult(response: Response): Promise<unknown> {
-  return response.status === 204 ? undefined : response.json();
 }
 
 // biome-ignore lint/performance/noBarrelFile: the one entry of a package

@@ -12,6 +12,8 @@ export type Members = {
   markLeader(url: string): void;
   /** Replaces the discovered members. The configured members are always kept. */
   setDiscovered(urls: readonly string[]): void;
+  /** Replaces all members. There must be at least one. */
+  replace(urls: readonly string[]): void;
   all(): readonly string[];
 };
 
@@ -33,7 +35,7 @@ export function createMembers(
   nowMs: () => number,
   { configuredOnly = false, randomStart = false }: SelectionOptions = {},
 ): Members {
-  const configured = urls.map(parseBaseUrl);
+  let configured = urls.map((url) => parseBaseUrl(url));
   if (configured.length === 0) throw new TypeError("members: expected at least one URL");
   // If all configured members use https, never call discovered members over plain http.
   const isSecure = configured.every((url) => url.startsWith("https:"));
@@ -50,6 +52,12 @@ export function createMembers(
     URL.canParse(url) &&
     (isSecure ? /^https:/ : /^https?:/).test(url) &&
     (!configuredOnly || configured.includes(parseBaseUrl(url)));
+
+  function setDiscovered(discovered: readonly string[]): void {
+    const usable = discovered.filter(isUsable).map((url) => parseBaseUrl(url));
+    const known = new Set([...configured, ...usable]);
+    all = [...new Set([...all.filter((url) => known.has(url)), ...known])];
+  }
 
   return {
     next() {
@@ -72,16 +80,17 @@ export function createMembers(
     markLeader(url) {
       if (isUsable(url)) prefer(parseBaseUrl(url));
     },
-    setDiscovered(urls) {
-      const known = new Set([...configured, ...urls.filter(isUsable).map(parseBaseUrl)]);
-      all = [...new Set([...all.filter((url) => known.has(url)), ...known])];
+    setDiscovered,
+    replace(urls) {
+      configured = [...urls];
+      setDiscovered([]);
     },
     all: () => all,
   };
 }
 
-export function parseBaseUrl(text: string): string {
+export function parseBaseUrl(text: string, option = "members"): string {
   const url = URL.canParse(text) ? new URL(text) : null;
   if (url !== null && /^https?:$/.test(url.protocol)) return url.href.replace(/\/+$/, "");
-  throw new TypeError(`members: expected http URLs, got ${JSON.stringify(text)}`);
+  throw new TypeError(`${option}: expected http URLs, got ${JSON.stringify(text)}`);
 }

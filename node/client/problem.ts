@@ -1,4 +1,5 @@
 /** Parses error responses. */
+import { sealedBytesMax } from "../src/sealed/encapsulation.ts";
 import type { Problem } from "./errors.ts";
 
 /** HTTP status codes: timeout, wrong node, too many requests, and three that mean that no server is available. */
@@ -62,4 +63,13 @@ export function parseEtcdError(text: string): { code: number; message: string } 
 export function parseRetryAfterMs({ headers }: Response): number | undefined {
   const seconds = Number(headers.get("retry-after") ?? Number.NaN);
   return Number.isFinite(seconds) ? Math.max(0, seconds) * 1_000 : undefined;
+}
+
+/** The refusal of an encrypted request that no member would accept. */
+export function tooLargeResponse(bytes: number): Response {
+  const code = "request.tooLarge";
+  const detail = `the request: expected at most ${sealedBytesMax} bytes after encryption, got ${bytes}`;
+  const problem: Problem = { status: 413, code, title: code, detail, outcome: "definite" };
+  const headers = { "content-type": "application/problem+json" };
+  return new Response(JSON.stringify(problem), { status: 413, headers });
 }

@@ -90,6 +90,10 @@ function sendToMembers<Result>(
   });
 }
 
+export async function parseResult(response: Response): Promise<unknown> {
+  return response.status === 204 ? undefined : response.json();
+}
+
 /**
  * A refusal is normally definite, as earlier tries of the same command would have been refused too. There are two
  * exceptions. Authentication and permission errors can change between attempts. And checks before the command is executed ignore idempotency keys: a

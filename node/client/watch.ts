@@ -14,6 +14,13 @@ export type Change<Row> = {
 };
 type RowChange<Row> = { readonly id: string; readonly row: Row | null };
 
+export type WatchOptions = CallOptions & {
+  /** Called with `true` once the watch has had no stream for three seconds, and with `false` when that is over. */
+  readonly onReconnecting?: (isReconnecting: boolean) => void;
+};
+
+/** A move to another member takes less, and is not worth showing. */
+const noticeAfterMs = 3_000;
 /** Members send something at least every 10 s, even if it is only a comment. */
 const idleTimeoutMs = 25_000;
 /** How long to wait before reconnecting to a member that ended a stream. */
@@ -27,7 +34,7 @@ const reconnectDelayMs = 1_000;
 export async function* watch<Row>(
   connection: Connection,
   { headers, ...request }: Request,
-  options: CallOptions,
+  options: WatchOptions,
 ): AsyncGenerator<Change<Row>, void, undefined> {
   const rows = new Map<string, Row>();
   let resumeHeaders: Readonly<Record<string, string>> = {};
@@ -36,7 +43,7 @@ export async function* watch<Row>(
       ...request,
       headers: { ...headers, accept: "text/event-stream", ...resumeHeaders },
     };
-    const { body, member } = await callWithRetries(connection, init, options, openStream);
+    const { body, member } = await connect(connection, init, options);
     for await (const event of readEvents(body)) {
       const changes = computeChanges(event, rows);
       for (const { id, row } of changes) {
@@ -52,10 +59,29 @@ export async function* watch<Row>(
   }
 }
 
-function openStream({ body, headers }: Response, member: string) {
+async function connect(connection: Connection, request: Request, options: WatchOptions) {
+  let isReported = false;
+  const timer = setTimeout(() => {
+    isReported = true;
+    options.onReconnecting?.(true);
+  }, noticeAfterMs);
+  try {
+    return await callWithRetries(connection, request, options, openStream);
+  } finally {
+    clearTimeout(timer);
+    if (isReported) options.onReconnecting?.(false);
+  }
+}
+
+async function openStream({ body, headers }: Response, member: string) {
   const type = headers.get("content-type") ?? "none";
-  if (body !== null && type.startsWith("text/event-stream")) return { body, member };
-  throw new Error(`${member}: expected a stream of events, got the content type ${type}`);
+  // A browser gets a temporary refusal as a stream without events, because `EventSource` gives up after an error.
+  const refusedStatus = headers.get("x-refused-status");
+  if (body !== null && refusedStatus === null && type.startsWith("text/event-stream"))
+    return { body, member };
+  await body?.cancel();
+  const got = refusedStatus === null ? `content type ${type}` : `status ${refusedStatus}`;
+  throw new Error(`${member}: expected a stream of events, got the ${got}`);
 }
 
 /**

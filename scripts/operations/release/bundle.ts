@@ -62,7 +62,7 @@ async function bundle(folder: string, module: string, plugins: readonly Plugin[]
   return [...files, [`${path}.LICENSE.txt`, readLicences(output[0].moduleIds)] as const];
 }
 
-function readLicences(modules: readonly string[]): string {
+export function readLicences(modules: readonly string[]): string {
   const folders = modules.flatMap(
     (path) => /^.*\/node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? [],
   );
