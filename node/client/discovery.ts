@@ -16,11 +16,14 @@ export function createDiscovery(
   nowMs: () => number,
 ): Discover {
   let nextDiscoveryMs = Number.NEGATIVE_INFINITY;
+  /** The URLs that serve no member list, such as a public URL. */
+  const withoutList = new Set<string>();
 
   async function fetchMembers(member: string): Promise<void> {
     const timeout = createTimeout(requestTimeoutMs, undefined);
     try {
       const response = await fetch(`${member}/members`, { signal: timeout.signal });
+      if (response.status === 404) withoutList.add(member);
       const rows: unknown = await response.json();
       if (!response.ok || !Array.isArray(rows)) throw new Error(`${member} returned no members`);
       // Behind `connect`, a call to a member's own endpoint would skip the verification and the sign-in.
@@ -39,7 +42,7 @@ export function createDiscovery(
   }
 
   return (member) => {
-    if (nowMs() < nextDiscoveryMs) return;
+    if (nowMs() < nextDiscoveryMs || withoutList.has(member)) return;
     nextDiscoveryMs = nowMs() + discoveryIntervalMs;
     void fetchMembers(member);
   };

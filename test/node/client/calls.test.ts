@@ -339,3 +339,17 @@ test("the client discovers no members behind connect", async () => {
   await settleWithFakeTimers(client.call("GET /counter"));
   expect(cluster.order()).toEqual([a, a, a]);
 });
+
+test("the client stops asking for the members at a URL that does not serve them", async () => {
+  const cluster = stubMembers({ [a]: [counterResponse] });
+  let askCount = 0;
+  const fetch: typeof cluster.fetch = async (url, init) => {
+    if (!String(url).endsWith("/members")) return await cluster.fetch(url, init);
+    askCount += 1;
+    return problem(404, "request.unknownPath");
+  };
+  const client = createCounterClient({ ...cluster, fetch });
+  for (let count = 0; count < 5; count += 1)
+    await settleWithFakeTimers(client.call("GET /counter"));
+  expect(askCount).toBe(1);
+});
