@@ -16,16 +16,30 @@ export type TypedCall = {
   readonly nonce: number;
 };
 
-/** EIP-712 data for viem's `signTypedData` and for wallets' `eth_signTypedData_v4`. */
+/** EIP-712 data for viem's `signTypedData`. For a wallet's `eth_signTypedData_v4`, pass it through `JSON.stringify`. */
 export function typedCall({ chainId, contract }: Domain, { route, body, nonce }: TypedCall) {
   const verifyingContract = contract as `0x${string}`;
-  return {
+  const data = {
     domain: { name: "dstack-cluster", version: "1", chainId, verifyingContract },
     types: { Call: call },
     primaryType: "Call",
     message: { route, body: sortedJson(unsigned(body)), nonce: BigInt(nonce) },
   } as const;
+  // A wallet needs the domain's type, which libraries add themselves. JSON has no bigint.
+  const toJSON = (): object => ({
+    ...data,
+    types: { EIP712Domain: domainFields, ...data.types },
+    message: { ...data.message, nonce },
+  });
+  return Object.defineProperty(data, "toJSON", { value: toJSON });
 }
+
+const domainFields = [
+  { name: "name", type: "string" },
+  { name: "version", type: "string" },
+  { name: "chainId", type: "uint256" },
+  { name: "verifyingContract", type: "address" },
+];
 
 const call = [
   { name: "route", type: "string" },

@@ -1,4 +1,5 @@
 import * as fc from "fast-check";
+import { hashTypedData } from "viem";
 import { privateKeyToAccount } from "viem/accounts";
 import { expect, test } from "vitest";
 import { service, z } from "../../../node/src/framework/service.ts";
@@ -56,6 +57,14 @@ test("signCall produces the same signature as a wallet", async () => {
   const { cluster } = inMemory([notes]);
   const signature = await privateKeyToAccount(ann).signTypedData(typedCall(cluster, sayCall));
   expect(signCall(ann, cluster, sayCall).signature).toBe(signature);
+});
+
+test("typedCall as JSON is what eth_signTypedData_v4 takes, with the same hash", () => {
+  const typed = typedCall(inMemory([notes]).cluster, sayCall);
+  const json = JSON.parse(JSON.stringify(typed));
+  const fields = json.types.EIP712Domain.map(({ name }: { name: string }) => name);
+  expect(fields).toEqual(Object.keys(typed.domain));
+  expect(hashTypedData(json)).toBe(hashTypedData(typed));
 });
 
 test("canonical JSON does not depend on the order of keys", async () => {
