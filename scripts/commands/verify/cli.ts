@@ -68,7 +68,7 @@ export function command(): Command {
       ["verify 0x… --rpc https://a.example,https://b.example", "another cluster, by its contract"],
       [
         "verify https://node.example --contract 0x… --rpc …",
-        "another cluster, through one of its nodes",
+        "another cluster, by one of its nodes or its public URL",
       ],
       ["verify 0x… --rpc … --strict", "also fails on any warning"],
       ["verify 0x… --rpc … --min-delay 2d", "also fails if the owner has scheduled a change"],

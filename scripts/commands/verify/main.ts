@@ -2,6 +2,7 @@
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { setProgress } from "../../lib/progress.ts";
 import { auditCluster } from "../../operations/verify/auditCluster.ts";
+import { withPublicUrl } from "../../operations/verify/publicUrl.ts";
 import { formatReport, isAccepted, reportToJson } from "../../operations/verify/report.ts";
 import { withRpcEndpoints } from "../../operations/verify/rpcEndpoints.ts";
 import { parseVerifyOptions } from "./cli.ts";
@@ -13,7 +14,9 @@ import { parseVerifyOptions } from "./cli.ts";
 export async function main(args: readonly string[]): Promise<Result> {
   const { options, sources, delayPolicy } = parseVerifyOptions(args);
   setProgress("Verifying the members against the contract");
-  const report = await auditCluster(await withRpcEndpoints(options), sources, delayPolicy);
+  const report = await withPublicUrl(options, async (resolved) =>
+    auditCluster(await withRpcEndpoints(resolved), sources, delayPolicy),
+  );
   const exitCode = isAccepted(report) ? exitCodes.success : exitCodes.failure;
   return { exitCode, document: reportToJson(report), text: formatReport(report) };
 }

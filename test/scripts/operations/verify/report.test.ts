@@ -9,6 +9,8 @@ import {
   ok,
   skipped,
 } from "../../../../scripts/operations/verify/finding.ts";
+import type { VerifyOptions } from "../../../../scripts/operations/verify/options.ts";
+import { withPublicUrl } from "../../../../scripts/operations/verify/publicUrl.ts";
 import {
   formatRefusal,
   formatReport,
@@ -424,3 +426,40 @@ test.for([
     if (state !== null) expect(text).toContain(state);
   },
 );
+
+const appId = onChain.contract.slice(2);
+const getInstanceId = (slot: number) => `${slot}`.repeat(40);
+
+/** The last member fails, and has a gateway of its own. */
+function verifyPublicUrl(target: string, { contract }: Partial<VerifyOptions> = onChain) {
+  const members = passing.map((member, index) => ({
+    ...member,
+    endpoint: `https://${getInstanceId(index)}-8080s.${index < 2 ? "one" : "two"}.example`,
+    passes: index < 2,
+  }));
+  return withPublicUrl({ target, contract } as VerifyOptions, async (options) => {
+    expect(options.target).toBe(contract);
+    return createReport({ members }, true);
+  });
+}
+
+test.each([`https://${appId}.one.example`, `https://${getInstanceId(1)}.one.example/seats`])(
+  "the public URL %s passes with the members, and the report says what it cannot prove",
+  async (url) => {
+    const report = await verifyPublicUrl(url);
+    expect(isAccepted(report)).toBe(true);
+    expect(formatReport(report)).toContain("The URL itself proves nothing");
+    await expect(verifyPublicUrl(url, {})).rejects.toThrow("expected --contract");
+  },
+);
+
+test.each([
+  ["another app", `https://${"9".repeat(40)}.one.example`],
+  ["another domain", `https://${appId}.one.example.net`],
+  ["another port", `https://${appId}.one.example:8443`],
+  ["a member that fails", `https://${getInstanceId(2)}.two.example`],
+])("a public URL of %s does not pass", async (_, url) => {
+  const report = await verifyPublicUrl(url);
+  expect(isAccepted(report)).toBe(false);
+  expect(formatReport(report)).toContain(`given: ${url}: FAIL, it is not a public URL`);
+});
