@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { getRequestListener } from "@hono/node-server";
 import type { Hono } from "hono";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { readTextIfExists } from "../../../node/src/lib/textFile.ts";
 import { listRpcUrls, localRpcUrl } from "../../clusterAccess/addresses.ts";
 import { attestationRoot } from "../../clusterAccess/layout.ts";
 import {
@@ -143,6 +144,7 @@ export async function startSimulatedProviders(
     const environment = {
       ETH_RPC_URL: rpc,
       CURL_CA_BUNDLE: gatewayCa,
+      NODE_EXTRA_CA_CERTS: await addToExtraAuthorities(gateway.ca, scratch),
       // `doctor` asks the hosts only if it has a token.
       ...(vmmCount > 0 && { DSTACK_VMM_TOKEN: "simulated" }),
       NODE_OPTIONS: `--import=${localhostNamesModule}`,
@@ -195,6 +197,14 @@ export async function startSimulatedProviders(
     await close();
     throw error;
   }
+}
+
+/** Node.js reads only one file, and npm may need the authorities that the user has named. @returns the new file */
+async function addToExtraAuthorities(certificate: string, scratch: string): Promise<string> {
+  const { NODE_EXTRA_CA_CERTS: ownFile } = process.env;
+  const file = join(scratch, "extra-authorities.pem");
+  await writeFile(file, `${certificate}\n${(ownFile && readTextIfExists(ownFile)) ?? ""}`);
+  return file;
 }
 
 function assignAccounts(

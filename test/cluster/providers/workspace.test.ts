@@ -101,6 +101,13 @@ test("a gateway is down until it is healed, and the members behind the other one
   await expect.poll(listServing, { timeout: patienceMs }).toEqual([true, true, true]);
 });
 
+test("a Node.js program reaches the public URL, and verify accepts that URL", async () => {
+  const program = "fetch(process.argv[1]).then(({ ok }) => console.log(`ok: ` + ok))";
+  expect(await run(`node -e '${program}' "$PUBLIC_URL/status"`)).toContain("ok: true");
+  const verified = await run(`${cli} verify "$PUBLIC_URL" --contract "$CONTRACT"`);
+  expect(verified).toMatch(/The URL itself proves nothing.*Verified: all 3 members pass/s);
+});
+
 test("a fault that CVMs cannot have is refused", async () => {
   await expect(fault("clock 1 1h")).rejects.toThrow("a rehearsal cannot shift");
 });
