@@ -143,7 +143,7 @@ export function readOrigins(value: string): readonly string[] | undefined {
 /** Reads routes as services declare them. Whether a service has such a route is known only once it is loaded. */
 export function readRoutes(value: string): readonly string[] | undefined {
   const routes = value.split(",").map((route) => route.trim());
-  const pattern = /^(GET|POST|PUT|PATCH|DELETE) \/[^\s;?*]*$/;
+  const pattern = /^(open|(GET|POST|PUT|PATCH|DELETE) \/[^\s;?*]*)$/;
   return routes.every((route) => pattern.test(route)) ? routes : undefined;
 }
 

@@ -454,10 +454,13 @@ export const variables = {
     threat: "Make the node remove other members early.",
   },
   PUBLIC_ROUTES: {
-    schema: text("routes such as PUT /seats/:seat, separated by commas", readRoutes).default([]),
+    schema: text(
+      "routes such as PUT /seats/:seat, or open, separated by commas",
+      readRoutes,
+    ).default([]),
     group: "clients",
     description:
-      "The routes that anyone may call without a login, on the client port and under [the public URL](docs/reference/public-url.md).",
+      "The routes that anyone may call without a login, on the client port and under [the public URL](docs/reference/public-url.md). The entry `open` stands for the routes that your own services declare as `open`.",
     whenUnset: "none, and `PUBLIC_PORT` is closed",
     setBy: "operator",
     threat: "Let anyone make calls that need a permission.",

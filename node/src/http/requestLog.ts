@@ -5,6 +5,7 @@
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Log } from "../runtime/ports.ts";
 import { otherPath } from "./app.ts";
+import { refusedStatusHeader } from "./message/eventSourceRetry.ts";
 import { getRequestId } from "./message/requestId.ts";
 import { normalizePath } from "./routes/endpoint.ts";
 import { byPrecedence, matchesPath } from "./routes/precedence.ts";
@@ -26,10 +27,11 @@ export function logRequests(server: Server, { routes }: Router, log: Log): void 
     const { method, url = "" } = request;
     const startedMs = performance.now();
     response.once("close", () => {
+      const status = Number(response.getHeader(refusedStatusHeader) ?? response.statusCode);
       const fields = {
         method,
         route: findRoute(url),
-        status: response.headersSent ? response.statusCode : null,
+        status: response.headersSent ? status : null,
         ms: Math.round(performance.now() - startedMs),
         requestId: getRequestId(response),
       };

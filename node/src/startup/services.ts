@@ -8,7 +8,11 @@ import type { Config } from "../config/config.ts";
 import { ClusterError, getErrorMessage } from "../errors.ts";
 import type { AnyService } from "../framework/anyService.ts";
 import { findDisagreements } from "../framework/disagreements.ts";
-import { findPublicRoutesProblem, openPublicRoutes } from "../http/routes/publicRoutes.ts";
+import {
+  expandPublicRoutes,
+  findPublicRoutesProblem,
+  openPublicRoutes,
+} from "../http/routes/publicRoutes.ts";
 import { findTakenRoutes } from "../http/routes/table.ts";
 import {
   availableNames,
@@ -33,26 +37,35 @@ export async function loadConfiguredServices(
   config: Config,
   warn: Warn,
 ): Promise<readonly AnyService[]> {
-  const services = await loadServices(config.services, config, config, warn);
-  const problem = findPublicRoutesProblem(services, config.publicRoutes);
+  const { services, ownServices } = await loadServiceSet(config.services, config, config, warn);
+  const routes = expandPublicRoutes(ownServices, config.publicRoutes);
+  const problem = findPublicRoutesProblem(services, routes);
   if (problem !== null) {
     if (warn === null) throw new ServicesError({ code: "services.unusable" }, problem);
     warn(problem);
   }
-  return openPublicRoutes(services, config.publicRoutes);
+  return openPublicRoutes(services, routes);
+}
+
+/** @throws ServicesError */
+export async function loadServices(
+  ...args: Parameters<typeof loadServiceSet>
+): Promise<readonly AnyService[]> {
+  return (await loadServiceSet(...args)).services;
 }
 
 /**
  * @param files modules that export one or more services
  * @param selection which built-in services to run
+ * @returns all services, and those among them that come from the files
  * @throws ServicesError with the file's name, and what was expected
  */
-export async function loadServices(
+export async function loadServiceSet(
   files: readonly string[],
   externalSystems: ExternalSystems = noExternalSystems,
   selection: ServiceSelection = { servicesOn: null, servicesOff: [] },
   warn: Warn = null,
-): Promise<readonly AnyService[]> {
+): Promise<Record<"services" | "ownServices", readonly AnyService[]>> {
   const problem = findSelectionProblem(selection, externalSystems, availableNames);
   if (problem !== null) throw new ServicesError({ code: "services.unusable" }, problem);
   const disabled = listDisabled(selection, availableNames);
@@ -74,7 +87,7 @@ export async function loadServices(
   const services = [...kept, ...loaded];
   const taken = findTakenRoutes(services, replaceableRoutes);
   if (taken.length > 0) throw servicesError(taken.join("\n"));
-  return services;
+  return { services, ownServices: loaded };
 }
 
 async function loadServiceFile(file: string, warn: Warn): Promise<readonly AnyService[]> {

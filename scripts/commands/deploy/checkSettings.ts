@@ -2,6 +2,7 @@
 import { join } from "node:path";
 import { readTextIfExists } from "../../../node/src/lib/textFile.ts";
 import { membershipReader } from "../../contracts/membership.ts";
+import { printLine } from "../../lib/terminal.ts";
 import { checkPublicRoutes } from "../../operations/deploy/checkPublicRoutes.ts";
 import {
   checkServiceChange,
@@ -50,6 +51,8 @@ export async function checkSettings(
   const config =
     (isNew || change) && problems.length === 0 ? readMeasuredConfig(appCompose.text) : null;
   const routes = config && isNew ? await checkPublicRoutes(config, release, options) : null;
+  if (routes?.served && config?.publicRoutes.includes("open"))
+    printLine(`In release ${release.version}, PUBLIC_ROUTES opens ${routes.served.join(", ")}.`);
   const tables = config && change && (await checkServiceChange(config, change, options.record));
   // A file that is deployed already must not keep the operator from replacing a member.
   return {

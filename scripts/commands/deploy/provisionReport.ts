@@ -14,6 +14,7 @@ import {
 } from "../../operations/deploy/rpcCalls.ts";
 import { findCrowdedMachines } from "../../operations/provision/placement.ts";
 import type { Cvm } from "../../operations/provision/provider.ts";
+import { formatPublicRoutes } from "../../operations/verify/audit/settings.ts";
 import { findAppEffects, formatAppEffects, formatKeptImages } from "./appsReport.ts";
 import { listTransactions, sumCosts } from "./provisionCosts.ts";
 import { behindToJson, countOtherSeats, formatBehind } from "./provisionHolders.ts";
@@ -263,12 +264,15 @@ function listChanges({
   const changed = Object.entries(values).filter(([name, value]) => previous.values[name] !== value);
   const routes = listPublicRoutes({ values });
   const closed = listPublicRoutes(previous).filter((route) => !routes.includes(route));
+  const exception = routes.includes("open") ? ", unless your service declares them as open" : "";
   return [
     ...(previous.release === release
       ? []
       : [`Move from release ${previous.release} to ${release}.`]),
     ...changed.map(([name, value]) => `Set ${name}=${value}.`),
-    ...(closed.length === 0 ? [] : [`Close the public routes ${closed.join(", ")}.`]),
+    ...(closed.length === 0
+      ? []
+      : [`Close the public routes ${formatPublicRoutes(closed)}${exception}.`]),
     ...(osImages.length > previous.osImages.length && formerOsImages === undefined
       ? ["Only new members get the new OS image. --move-to-os-image also moves the others."]
       : []),

@@ -14,6 +14,7 @@ import {
 import { finishRecovery } from "../../operations/deploy/recoveryFolder.ts";
 import { readSecret } from "../../operations/provision/defaults.ts";
 import { firstKey, writeFirstKey } from "../../operations/provision/firstKey.ts";
+import { formatPublicRoutes } from "../../operations/verify/audit/settings.ts";
 import { auditCluster } from "../../operations/verify/auditCluster.ts";
 import type { VerifyOptions } from "../../operations/verify/options.ts";
 import {
@@ -133,7 +134,9 @@ async function tryPublicUrls(
   );
   if (trials.length === 0) return trials;
   const where = trials.length === 1 ? "this URL" : "these URLs, one for each gateway";
-  printLine(`\nAnyone can call ${listPublicRoutes(deployment).join(", ")} under ${where}:`);
+  printLine(
+    `\nAnyone can call ${formatPublicRoutes(listPublicRoutes(deployment))} under ${where}:`,
+  );
   for (const trial of trials) printLine(formatUrlTrial(trial));
   return trials;
 }

@@ -9,7 +9,7 @@ export async function checkPublicRoutes(
   config: Config,
   release: Release,
   { record, values }: Pick<DeployOptions, "record" | "values">,
-): Promise<Findings> {
+): Promise<Findings & { readonly served?: readonly string[] }> {
   const { publicRoutes: routes } = config;
   if (routes.length === 0) return { refusals: [], warnings: [] };
   const inspection = await inspectServices(config, release, record);
@@ -18,8 +18,8 @@ export async function checkPublicRoutes(
       refusals: [],
       warnings: [`PUBLIC_ROUTES is not checked, because ${inspection.failure}`],
     };
-  const { problem, known } = inspection;
-  if (problem === null) return { refusals: [], warnings: [] };
+  const { problem, known, served } = inspection;
+  if (problem === null) return { refusals: [], warnings: [], served };
   const lacking = routes.filter((route) => !known.includes(route)).join(", ");
   const outdated = `release ${release.version} does not serve ${lacking}, which the deployment has in PUBLIC_ROUTES: add 'PUBLIC_ROUTES=${known.join()}' to this command`;
   return { refusals: ["PUBLIC_ROUTES" in values ? problem : outdated], warnings: [] };

@@ -25,6 +25,8 @@ export type Inspection = {
   readonly problem: string | null;
   /** The routes of `PUBLIC_ROUTES` that are right. */
   readonly known: readonly string[];
+  /** `PUBLIC_ROUTES`, with the routes that `open` stands for. */
+  readonly served: readonly string[];
   readonly services: readonly {
     readonly name: string;
     readonly keys: Layout["keys"];

@@ -3,20 +3,29 @@ import { writeSync } from "node:fs";
 import { getErrorMessage } from "../../../node/src/errors.ts";
 import { describeFormats } from "../../../node/src/framework/formats.ts";
 import { declareLayout } from "../../../node/src/framework/versions.ts";
-import { findPublicRoutesProblem } from "../../../node/src/http/routes/publicRoutes.ts";
-import { loadServices } from "../../../node/src/startup/services.ts";
+import {
+  expandPublicRoutes,
+  findPublicRoutesProblem,
+} from "../../../node/src/http/routes/publicRoutes.ts";
+import { loadServiceSet } from "../../../node/src/startup/services.ts";
 import type { Inspection, InspectionRequest } from "./inspectServices.ts";
 
 const { files, selection, routes }: InspectionRequest = JSON.parse(process.argv[2] ?? "");
-const services = await loadServices(files, undefined, selection, () => undefined).catch(
-  (error: unknown) => {
-    writeSync(process.stderr.fd, getErrorMessage(error));
-    return process.exit(1);
-  },
-);
+const { services, ownServices } = await loadServiceSet(
+  files,
+  undefined,
+  selection,
+  () => undefined,
+).catch((error: unknown) => {
+  writeSync(process.stderr.fd, getErrorMessage(error));
+  return process.exit(1);
+});
+const findProblem = (listed: readonly string[]) =>
+  findPublicRoutesProblem(services, expandPublicRoutes(ownServices, listed));
 const inspection: Inspection = {
-  problem: findPublicRoutesProblem(services, routes),
-  known: routes.filter((route) => findPublicRoutesProblem(services, [route]) === null),
+  problem: findProblem(routes),
+  known: routes.filter((route) => findProblem([route]) === null),
+  served: expandPublicRoutes(ownServices, routes),
   services: services.map((service) => ({
     name: service.name,
     keys: declareLayout(service).keys,

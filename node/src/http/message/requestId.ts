@@ -1,6 +1,7 @@
 /** `X-Request-Id`: one id for a request in its response, in the log and in the program that called this node. */
 import { randomUUID } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { toEventSourceRetry } from "./eventSourceRetry.ts";
 import { problemType } from "./problem.ts";
 import { contentHeaders, type HttpResponse } from "./response.ts";
 
@@ -35,7 +36,7 @@ export function writeResponse(
   result: HttpResponse,
   extraHeaders?: HttpResponse["headers"],
 ): void {
-  const reply = withInstance(result, response);
+  const reply = toEventSourceRetry(result.status, response) ?? withInstance(result, response);
   response.writeHead(
     reply.status,
     Object.assign(contentHeaders(reply), reply.headers, extraHeaders),

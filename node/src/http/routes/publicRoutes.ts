@@ -9,6 +9,22 @@ import { toRouteKey } from "./precedence.ts";
 /** The node's own routes that may be listed. The others take a login, or cost too much. */
 const ownRoutes = ["GET /status", "GET /health"];
 
+/**
+ * Replaces the entry `open` by the routes that it stands for. If there are none, it stays, and is reported as a mistake.
+ *
+ * @param ownServices those of `SERVICES`
+ */
+export function expandPublicRoutes(
+  ownServices: readonly AnyService[],
+  routes: readonly string[],
+): readonly string[] {
+  const open = ownServices
+    .flatMap(({ calls }) => calls)
+    .filter(({ options }) => options.open === true)
+    .map(({ route }) => route);
+  return routes.flatMap((route) => (route === "open" && open.length > 0 ? open : route));
+}
+
 /** The leader checks a command's permission, whichever port the call came from. So the routes are open on both. */
 export function openPublicRoutes(
   services: readonly AnyService[],
@@ -40,6 +56,8 @@ export function findPublicRoutesProblem(
     (route) => !ownRoutes.includes(route) && !findCall(services, route),
   );
   if (unknown.length === 0) return null;
+  if (unknown.includes("open"))
+    return "PUBLIC_ROUTES: open stands for no route; expected a route with `open: true` in a service of your own";
   const declared = services.flatMap(({ calls }) => calls.map(({ route }) => route));
   const examples = [...declared.slice(-8), ...ownRoutes].join(", ");
   return `PUBLIC_ROUTES: ${unknown.join(", ")} cannot be public, because no service declares such a route; expected a service's route, or the node's status or health, such as ${examples}`;

@@ -81,6 +81,8 @@ export function findTakenRoutes(
 ): readonly string[] {
   const ownRoutes = [...listRoutes({ services: [] }, () => Response.error()), ...directRoutes];
   const owners = new Map(ownRoutes.map((route) => [toRouteKey(route), "the node"]));
+  // The public port has no console, so a service may have the root there.
+  owners.delete("GET /");
   // The built-in services come first, so the service that replaces a route is a user's.
   const replaceable = new Set([...replaceableOwnRoutes, ...replaceableRoutes]);
   return services.flatMap(({ name, calls }) =>

@@ -12,17 +12,18 @@ import type { AppOptions } from "./endpoint.ts";
 const withheldReason =
   "the service has failed: the log of this member has the reason, under the id in `instance`";
 
-/** Rejects with `error`, or with a replacement that lacks its message. */
+/** Logs a service's failure, and rejects with `error`, or with a replacement that lacks its message. */
 export async function withholdFailure(
   { service, log }: Pick<AppOptions, "service" | "log">,
   error: unknown,
   response: ServerResponse | undefined,
 ): Promise<never> {
   if (!isDeclared(error) || error.fault.code !== "command.failed") throw error;
+  // A command fails at the leader, but only the member that has received it knows the request's id.
+  log.warn({ requestId: getRequestId(response), reason: error.fault.reason }, "a call failed");
   const mayBeSecret = await service.store
     .read("uncommitted", (_store, _moment, lookup) => isEnabled(lookup))
     .catch(() => true);
   if (!mayBeSecret) throw error;
-  log.warn({ requestId: getRequestId(response), reason: error.fault.reason }, "a call failed");
   throw new CallError({ code: "command.failed", reason: withheldReason }, withheldReason);
 }

@@ -104,3 +104,9 @@ export function readSettings(fields: AppComposeFields, values: ClusterValues): S
 export function splitList(text: string): readonly string[] {
   return text.split(/[,\n]/).flatMap((entry) => entry.trim() || []);
 }
+
+/** Only the release's source shows which routes the entry `open` stands for. */
+export function formatPublicRoutes(routes: readonly string[]): string {
+  const open = "every route that the release's own services declare as open";
+  return routes.map((route) => (route === "open" ? open : route)).join(", ");
+}

@@ -9,6 +9,7 @@ import { hashPassword } from "../../../../node/src/http/etcd/passwords.ts";
 import { livePath } from "../../../../node/src/http/routes/live.ts";
 import { listRoutes } from "../../../../node/src/http/routes/table.ts";
 import { httpLimits } from "../../../../node/src/http/server.ts";
+import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
 import { loadAliases } from "../../../../node/src/services/load.ts";
 import { type Adapters, realAdapters } from "../../../../node/src/startup/adapters.ts";
 import { loadConfiguredServices } from "../../../../node/src/startup/services.ts";
@@ -151,13 +152,18 @@ test("with permissions on, pages of any origin may call the port, and read its r
   const { node, url } = await servePublic();
   const origin = "https://page.example";
   expect((await node.request("GET /status", undefined, { headers: { origin } })).status).toBe(200);
-  const headers = { origin, "access-control-request-method": "PUT" };
+  const headers = {
+    origin,
+    "access-control-request-method": "PUT",
+    "access-control-request-headers": "idempotency-key",
+  };
   const responses = [
     await fetch(`${url}/items/a`, { method: "OPTIONS", headers }),
     await fetch(`${url}/increment`, { method: "POST", headers: { origin } }),
     await fetch(`${url}/log`, { headers: { origin } }),
   ];
   expect(responses.map(({ status }) => status)).toEqual([204, 200, 404]);
+  expect(responses[0]?.headers.get("access-control-allow-headers")).toBe("*");
   for (const response of responses)
     expect(response.headers.get("access-control-allow-origin")).toBe("*");
 });
@@ -167,6 +173,75 @@ test("a page can also read why its request was not parsed", async () => {
   const response = await sendRaw(node, `GET /status HTTP/1.1\r\nx: ${"a".repeat(70_000)}\r\n\r\n`);
   expect(response).toMatch(/^HTTP\/1.1 431 .*\r\naccess-control-allow-origin: \*\r\n/s);
 });
+
+const asEventSource = { accept: "text/event-stream", origin: "http://localhost:3000" };
+const retryStream = { status: 200, text: expect.stringMatching(/^retry: [1-4]\d{3}\n$/) };
+
+test("a browser's stream over the rate limit is told when to return, and counts as refused", async () => {
+  const { bed, node, url, request } = await servePublic({ RATE_LIMIT: "1", LOG_LEVEL: "debug" });
+  bed.stepClock(2_000);
+  await request("GET /status");
+  const response = await fetch(`${url}/items`, { headers: asEventSource });
+  expect({ status: response.status, text: await response.text() }).toEqual(retryStream);
+  expect(response.headers.get("content-type")).toBe("text/event-stream");
+  expect(await node.request("GET /items", undefined, { headers: asEventSource })).toMatchObject(
+    retryStream,
+  );
+  await until(() => expect(JSON.stringify(node.lines)).toContain('"route":"/items","status":429'));
+  bed.stepClock(2_000);
+  expect((await node.request("GET /metrics")).text).toContain('path="other",status="429"} 2');
+});
+
+test("only a browser's stream gets 200 while there is no leader, and only for a temporary refusal", async () => {
+  const startHttp: Adapters["startHttp"] = ({ service, ...options }) => {
+    const query = () => Promise.reject(new CallError({ code: "leader.unknown" }, "no leader"));
+    return realAdapters.startHttp({ ...options, service: { ...service, query } });
+  };
+  const { request } = await servePublic({}, { startHttp });
+  const get = (path: string, headers: Record<string, string>) =>
+    request(`GET ${path}`, undefined, { headers });
+  const { accept, origin } = asEventSource;
+  expect(await get("/items", asEventSource)).toMatchObject(retryStream);
+  expect(await get("/items", { accept, "sec-fetch-site": "same-origin" })).toMatchObject(
+    retryStream,
+  );
+  expect((await get("/items", { accept })).status).toBe(503);
+  expect((await get("/items", { origin })).status).toBe(503);
+  expect((await get("/nothing", asEventSource)).status).toBe(404);
+});
+
+test("PUBLIC_ROUTES=open serves the open routes of the user's services, and no others", async () => {
+  const { node, request } = await servePublic({ PUBLIC_ROUTES: "open,GET /status" });
+  expect((await request("POST /guess")).body).toEqual({ isRight: false });
+  expect((await request("GET /status")).status).toBe(200);
+  expect((await request("GET /me")).status).toBe(404);
+  const services = await loadConfiguredServices({ ...node.config, servicesOn: null }, null);
+  const calls = services.flatMap((service) => service.calls);
+  expect(calls.filter(({ options }) => options.open).length).toBeGreaterThan(2);
+  expect(calls.filter(({ isPublic }) => isPublic).map(({ route }) => route)).toEqual([
+    "POST /guess",
+  ]);
+  await expect(loadConfiguredServices({ ...node.config, services: [] }, null)).rejects.toThrow(
+    "open stands for no route",
+  );
+});
+
+test("a service's GET / is served on the public port, and the client port keeps its list", async () => {
+  const { node, request } = await servePublic({ PUBLIC_ROUTES: "GET /" });
+  expect((await request("GET /")).body).toBe("welcome");
+  const { endpoints } = (await node.request("GET /")).body as { endpoints: { path: string }[] };
+  expect(endpoints.filter(({ path }) => path === "/")).toHaveLength(1);
+});
+
+test.each(["", "none"])(
+  "a failed command is logged with the request's id, with ROOT_PASSWORD=%s",
+  async (ROOT_PASSWORD) => {
+    const { node, request } = await servePublic({ ROOT_PASSWORD, PUBLIC_ROUTES: "POST /jam" });
+    const headers = { "x-request-id": "order-17" };
+    expect((await request("POST /jam", undefined, { headers })).status).toBe(500);
+    expect(JSON.stringify(node.lines)).toMatch(/"requestId":"order-17","reason":"[^"]*paper jam/);
+  },
+);
 
 test("X-Forwarded-For changes no limit, and both ports share one", async () => {
   const { bed, node, request } = await servePublic({
