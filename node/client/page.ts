@@ -7,11 +7,12 @@ import type { Declared } from "./callTypes.ts";
 import { CallError, type Problem, RefusedError, UnansweredError } from "./errors.ts";
 import type { ServiceClient } from "./index.ts";
 import { createMembers } from "./members.ts";
-import { buildRequest, type CallInput } from "./request.ts";
-import { type Connection, callWithRetries, parseResult } from "./retries.ts";
+import type { Connection } from "./retries.ts";
 import { createRosterReader, type RosterOptions, waitForRoster } from "./roster.ts";
 import { createSealedSender } from "./sealedSender.ts";
-import { type Change, type WatchOptions, watch } from "./watch.ts";
+import { passkey, type Signer, SignInError, wallet } from "./signers.ts";
+import { createSignIn } from "./signIn.ts";
+import type { Change } from "./watch.ts";
 
 export type PageCluster = {
   /**
@@ -19,6 +20,16 @@ export type PageCluster = {
    * unless it has a `timeoutMs`.
    */
   service<Of extends Declared>(): ServiceClient<Of>;
+  /** The signed-in user's address in lower case, as `signedIn` routes get it; null if nobody is signed in. */
+  readonly caller: string | null;
+  /**
+   * Signs the user in for seven days, in all tabs of this site.
+   * @param signer from `passkey` or `wallet`
+   * @throws SignInError, RefusedError, UnansweredError
+   */
+  signIn(signer: Signer): Promise<void>;
+  /** Forgets the session in all tabs. Their watches report all rows as deleted, and throw if they need a user. */
+  signOut(): void;
 };
 
 /**
@@ -44,14 +55,16 @@ export async function openCluster(options: RosterOptions): Promise<PageCluster> 
     timeoutMs: 30_000,
     onceTimeoutMs: 65_000,
   };
-  const service = {
-    call: async (route: string, args: CallInput = {}) =>
-      await callWithRetries(connection, buildRequest(route, args), args, parseResult),
-    watch: (route: string, args: CallInput & WatchOptions = {}) =>
-      watch({ ...connection, timeoutMs: Infinity }, buildRequest(route, args), args),
+  const { service, readCaller, signIn, signOut } = createSignIn(connection, options);
+  return {
+    service: <Of extends Declared>() => service as unknown as ServiceClient<Of>,
+    get caller() {
+      return readCaller();
+    },
+    signIn,
+    signOut,
   };
-  return { service: <Of extends Declared>() => service as unknown as ServiceClient<Of> };
 }
 
-export type { Change, Problem, RosterOptions as ClusterOptions };
-export { CallError, RefusedError, UnansweredError };
+export type { Change, Problem, RosterOptions as ClusterOptions, Signer };
+export { CallError, passkey, RefusedError, SignInError, UnansweredError, wallet };

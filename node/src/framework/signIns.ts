@@ -44,7 +44,7 @@ export function readAt({ data }: Store, at: Moment) {
 }
 
 export function describeMissingSession(route: string): string {
-  return `${route} needs a signed-in user: expected a sealed call from a page, after signIn`;
+  return `${route} is for users who have signed in on a page: sign in first`;
 }
 
 function refuseSession(detail: string): TemporaryRefusal {

@@ -44,7 +44,6 @@ export type Visitor = {
   readonly endsMs: number;
 };
 
-export const sessionMs = 7 * 86_400_000;
 export const visitorMark = "\xff";
 
 /** Lets the follower that forwards a request find its outcome in the log (forwardedWrites.ts). */

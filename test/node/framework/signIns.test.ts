@@ -4,7 +4,8 @@ import {
   findPublicRoutesProblem,
   openPublicRoutes,
 } from "../../../node/src/http/routes/publicRoutes.ts";
-import { decodeRequest, encodeRequest, sessionMs } from "../../../node/src/stateMachine/request.ts";
+import { sessionMs } from "../../../node/src/sealed/session.ts";
+import { decodeRequest, encodeRequest } from "../../../node/src/stateMachine/request.ts";
 import { inMemory } from "../../../node/src/testing/inMemory.ts";
 
 const signedIn = { signedIn: true } as const;

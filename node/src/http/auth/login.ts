@@ -11,9 +11,9 @@
  */
 
 import { utf8ToBytes } from "@noble/hashes/utils.js";
-import * as Address from "ox/Address";
 import * as PersonalMessage from "ox/PersonalMessage";
 import { getErrorMessage, quoted } from "../../errors.ts";
+import { formatSignInText } from "../../lib/signInText.ts";
 import {
   type CallContract,
   recoverHashSigner,
@@ -175,21 +175,15 @@ export function formatLoginMessage(
   { endpoint, chainId, contract }: LoginDomain,
   { address, nonce, issuedAt }: LoginFields,
 ): string {
-  const { host, origin } = new URL(endpoint);
-  const expiresAt = new Date(Date.parse(issuedAt) + messageMsMax).toISOString();
-  return [
-    `${host} wants you to sign in with your Ethereum account:`,
-    Address.checksum(address.toLowerCase()),
-    "",
-    `Sign in to the store of the cluster whose members are those of contract ${contract}.`,
-    "",
-    `URI: ${origin}`,
-    "Version: 1",
-    `Chain ID: ${chainId}`,
-    `Nonce: ${nonce}`,
-    `Issued At: ${issuedAt}`,
-    `Expiration Time: ${expiresAt}`,
-  ].join("\n");
+  return formatSignInText({
+    site: endpoint,
+    address,
+    statement: `Sign in to the store of the cluster whose members are those of contract ${contract}.`,
+    chainId,
+    nonce,
+    issuedMs: Date.parse(issuedAt),
+    validMs: messageMsMax,
+  });
 }
 
 /**
