@@ -115,6 +115,8 @@ services:
       CLIENT_CA: ""
       # "GET /status,POST /increment": routes that anyone may call, also on port 80 behind the gateway's TLS.
       PUBLIC_ROUTES: ""
+      # "https://app.example": the origins of web pages that may make sealed calls on that port, and sign users in.
+      SITES: ""
       # The origins of web pages that may write, and the most requests a second for one caller.
       CORS_ORIGINS: ""
       RATE_LIMIT: ""
@@ -152,7 +154,7 @@ services:
       - keys:/keys
     # A process that runs out of memory would leave its keys on the disk.
     ulimits: { core: 0 }
-    # The gateway publishes both. With PUBLIC_ROUTES, `app-compose` adds port 80.
+    # The gateway publishes both. With PUBLIC_ROUTES or SITES, `app-compose` adds port 80.
     ports: ["8080:8080", "8181:8181"]
     # 75: only this boot is at its end, as when a newer one replaced it; a new process may take part.
     restart: on-failure

@@ -55,6 +55,8 @@ export type Config = {
   readonly httpPort: number;
   /** Routes such as "GET /status", which need no permission, and are served on `publicPort` too. */
   readonly publicRoutes: readonly string[];
+  /** Origins whose web pages may make sealed calls on `publicPort`. */
+  readonly sites: readonly string[];
   readonly publicPort: number;
   readonly peerHost: string;
   readonly peerPort: number;
@@ -256,6 +258,7 @@ function toConfig(variables: Variables): Config {
     httpHost: variables.HTTP_HOST,
     httpPort: variables.HTTP_PORT,
     publicRoutes: variables.PUBLIC_ROUTES,
+    sites: variables.SITES,
     publicPort: variables.PUBLIC_PORT,
     peerHost: variables.PEER_HOST,
     peerPort: variables.PEER_PORT,

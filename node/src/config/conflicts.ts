@@ -35,13 +35,15 @@ function findPortConflicts(schema: Schema, environment: Environment): string[] {
     HTTP_PORT: true,
     PEER_PORT: true,
     PUBLIC_ROUTES: true,
+    SITES: true,
     PUBLIC_PORT: true,
   } as const;
   const ports = schema.pick(names).safeParse(environment).data;
   if (ports?.FRONT_PORTS === undefined) return [];
   const { first, last } = ports.FRONT_PORTS;
   const shared = ports.SHARED_PORTS.flatMap(({ port, targetPort }) => [port, targetPort]);
-  const publicPorts = ports.PUBLIC_ROUTES.length === 0 ? [] : [ports.PUBLIC_PORT];
+  const publicPorts =
+    ports.PUBLIC_ROUTES.length + ports.SITES.length === 0 ? [] : [ports.PUBLIC_PORT];
   const conflictingPort = [ports.HTTP_PORT, ports.PEER_PORT, ...publicPorts, ...shared].find(
     (port) => port >= first && port <= last,
   );

@@ -140,6 +140,15 @@ export function readOrigins(value: string): readonly string[] | undefined {
     : undefined;
 }
 
+/** Reads origins as a user may type them. Browsers let a page encrypt only if it comes over TLS, or from localhost. */
+export function readSites(value: string): readonly string[] | undefined {
+  const typed = value.split(",").filter((site) => site.trim() !== "");
+  const sites = typed.map((site) => readHttpOrigin(site) ?? "");
+  const pattern =
+    /^(https:\/\/[\w.:[\]-]+|http:\/\/(([\w.-]+\.)?localhost|127[\d.]+|\[::1\])(:\d+)?)$/;
+  return sites.every((site) => pattern.test(site)) ? [...new Set(sites)] : undefined;
+}
+
 /** Reads routes as services declare them. Whether a service has such a route is known only once it is loaded. */
 export function readRoutes(value: string): readonly string[] | undefined {
   const routes = value.split(",").map((route) => route.trim());

@@ -47,6 +47,7 @@ import {
   readRootPassword,
   readRoutes,
   readServicesOn,
+  readSites,
   readTcbPolicy,
   readTokenId,
   readUrl,
@@ -205,7 +206,7 @@ export const variables = {
     schema: wholeNumber(1, 65_535).default(8_079),
     group: "addresses",
     description:
-      "The port on which the node serves `PUBLIC_ROUTES`. A CVM publishes it as port 80.",
+      "The port on which the node serves `PUBLIC_ROUTES`, and the pages of `SITES`. A CVM publishes it as port 80.",
     setBy: "container",
     threat: threats.isolatedNode,
   },
@@ -461,9 +462,21 @@ export const variables = {
     group: "clients",
     description:
       "The routes that anyone may call without a login, on the client port and under [the public URL](docs/reference/public-url.md). The entry `open` stands for the routes that your own services declare as `open`.",
-    whenUnset: "none, and `PUBLIC_PORT` is closed",
+    whenUnset: "none",
     setBy: "operator",
     threat: "Let anyone make calls that need a permission.",
+  },
+  SITES: {
+    schema: text(
+      "origins without a path or a wildcard, such as https://app.example or http://localhost:3000, separated by commas; only localhost may lack TLS",
+      readSites,
+    ).default([]),
+    group: "clients",
+    description:
+      "The origins of [web pages](docs/reference/pages.md) that may make sealed calls, and sign their users in.",
+    whenUnset: "none",
+    setBy: "operator",
+    threat: "Let its own web page sign users in, and read their data.",
   },
   CORS_ORIGINS: {
     schema: text("origins such as https://app.example, separated by commas", readOrigins).default(

@@ -13,6 +13,8 @@ type AnyContext = any;
 
 export type AnyService = {
   readonly name: string;
+  /** Set for a node's services that do not come from `SERVICES`. */
+  readonly isBuiltIn?: true;
   readonly options: ServiceOptions;
   readonly fields: Fields;
   readonly calls: readonly Call[];

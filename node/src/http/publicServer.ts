@@ -1,5 +1,5 @@
 /**
- * The plain HTTP/1.1 port for `PUBLIC_ROUTES`, behind a gateway that ends TLS.
+ * The plain HTTP/1.1 port for `PUBLIC_ROUTES` and for sealed calls, behind a gateway that ends TLS.
  *
  * The gateway gives a caller to the first member that accepts the connection. So the port is open only while this member
  * serves, and its connections end with it.
@@ -8,6 +8,7 @@
  * that the client port would deny to a stranger.
  */
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
+import { quoted } from "../errors.ts";
 import { trackRepeatedFailures } from "../runtime/lib/repeatedFailures.ts";
 import { healthCheckEveryMs, tolerateFailures } from "../runtime/report/healthFile.ts";
 import { createApp } from "./app.ts";
@@ -32,6 +33,9 @@ import { assignRequestId } from "./message/requestId.ts";
 import { sendRefusal } from "./requestChecks.ts";
 import { logRequests } from "./requestLog.ts";
 import type { AppOptions } from "./routes/endpoint.ts";
+import { createPublicFilter } from "./routes/publicRoutes.ts";
+import { sealedRoutes } from "./routes/table.ts";
+import { createSealedServer } from "./sealedServer.ts";
 
 export type PublicPort = {
   readonly port: number;
@@ -115,21 +119,26 @@ function serveRequests(
   guard: Guard,
   routes: readonly string[],
 ): void {
-  const { limits, count, rateLimit, checkPage } = options;
-  const app = createApp(options, routes);
+  const { limits, count, rateLimit, checkPage, sites = [] } = options;
+  const app = createApp(options, createPublicFilter(routes));
+  const serveSealed = sites.length === 0 ? null : createSealedServer(options);
   const routeRequest = createRouteListener(app);
   const shed = createShed(guard, options);
   const connections = acceptRequests(server, options, async (request, response) => {
     assignRequestId(request, response);
     if (allowAnyOrigin(request, response)) return;
+    const isSealed =
+      serveSealed !== null &&
+      sealedRoutes.some(({ method, path }) => method === request.method && path === request.url);
     const refusal =
       refuseToken(request) ??
       refuseAnchored(request) ??
-      (await checkPage(request)) ??
+      (isSealed ? refuseOtherSite(request, sites) : await checkPage(request)) ??
       (await rateLimit?.check(request));
     if (refusal) return sendRefusal(response, refusal, count);
-    if (shed(request, response)) return;
+    if (!isSealed && shed(request, response)) return;
     limitBody(response, connections, options);
+    if (isSealed) return serveSealed(response, connections);
     await routeRequest(request, response);
     connections.recordResponse(response.writableLength);
   });
@@ -155,6 +164,15 @@ function allowAnyOrigin({ method, headers }: IncomingMessage, response: ServerRe
   if (method !== "OPTIONS" || headers["access-control-request-method"] === undefined) return false;
   response.writeHead(204, preflight).end();
   return true;
+}
+
+function refuseOtherSite(
+  { headers: { origin } }: IncomingMessage,
+  sites: readonly string[],
+): RequestError | null {
+  if (origin === undefined || sites.includes(origin)) return null;
+  const message = `expected a web page from one of SITES (${sites.join(", ")}), got one from ${quoted(origin)}`;
+  return new RequestError({ code: "request.origin" }, message);
 }
 
 /** A token is valid at every member, and the gateway can read it. */

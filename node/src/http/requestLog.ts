@@ -9,12 +9,12 @@ import { refusedStatusHeader } from "./message/eventSourceRetry.ts";
 import { getRequestId } from "./message/requestId.ts";
 import { normalizePath } from "./routes/endpoint.ts";
 import { byPrecedence, matchesPath } from "./routes/precedence.ts";
-import { directRoutes } from "./routes/table.ts";
+import { directRoutes, sealedRoutes } from "./routes/table.ts";
 
 type Router = { readonly routes: readonly { readonly path: string }[] };
 
 export function logRequests(server: Server, { routes }: Router, log: Log): void {
-  const patterns = [...routes, ...directRoutes]
+  const patterns = [...routes, ...directRoutes, ...sealedRoutes]
     .map(({ path }) => ({ path: path.replace(/:(\w+)/g, "{$1}") }))
     .toSorted(byPrecedence);
 

@@ -117,6 +117,9 @@ export function readRequest(bytes: Uint8Array): BinaryRequest {
   return { method, scheme, authority, path, ...content };
 }
 
+/** The same limit as for plain HTTP requests. Routes rely on it, because very long query strings take seconds to parse. */
+export const headBytesMax = 16 * 1024;
+
 /**
  * Whether a request's first line and fields fit into `bytesMax`. It checks this before decoding any of them.
  *

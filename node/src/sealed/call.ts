@@ -86,6 +86,11 @@ export async function* sealResponse(
   const isEventStream = headers.get("content-type")?.startsWith("text/event-stream") === true;
   let unsent = writeStreamedHead({ status, fields: [...headers] });
   let sentBytes = 0;
+  // A stream's first event may take a while.
+  if (isEventStream) {
+    yield await seal(unsent, false);
+    unsent = new Uint8Array();
+  }
   for await (const piece of body) {
     if (piece.length === 0) continue;
     unsent = concatBytes(unsent, withLength(isEventStream ? padEvents(piece) : piece));

@@ -13,10 +13,11 @@ import {
   type Exchange,
   type KeyConfig,
   prefixBytes,
+  type Recipient,
   secretBytes,
   startRequest,
 } from "./encapsulation.ts";
-import { type Bytes, concatBytes, loadAlgorithms } from "./hpke.ts";
+import { type Bytes, concatBytes } from "./hpke.ts";
 
 export const chunkedResponseType = "message/ohttp-chunked-res";
 /** The plaintext of one chunk of a response. */
@@ -40,17 +41,17 @@ export async function sealChunkedRequest(
   key: KeyConfig,
   request: Uint8Array,
 ): Promise<{ readonly sealed: Bytes; readonly exchange: Exchange }> {
-  const { prefix, ephemeral, context } = await startRequest(key, requestLabel);
-  const sealed = concatBytes(prefix, finalIndicator, await context.Seal(request, final));
-  return { sealed, exchange: { ephemeral, context } };
+  const { prefix, exchange } = await startRequest(key, requestLabel);
+  const sealed = concatBytes(prefix, finalIndicator, await exchange.context.Seal(request, final));
+  return { sealed, exchange };
 }
 
 /** Rejects unless the whole request was encrypted to that key. */
 export async function openChunkedRequest(
-  privateKey: Uint8Array,
+  recipient: Recipient,
   sealed: Uint8Array,
 ): Promise<{ readonly request: Bytes; readonly exchange: Exchange }> {
-  const exchange = await acceptRequest(privateKey, sealed, requestLabel);
+  const exchange = await acceptRequest(recipient, sealed, requestLabel);
   const reader = createStreamReader([sealed.subarray(prefixBytes)].values());
   const open: Cipher = (bytes, associatedData) => exchange.context.Open(bytes, associatedData);
   const chunks: Uint8Array[] = [];
@@ -103,7 +104,7 @@ async function createResponseCipher(
   direction: "Seal" | "Open",
 ): Promise<Cipher> {
   const { key, nonce } = await deriveResponseKey(exchange, responseNonce, responseLabel);
-  const { aead } = await loadAlgorithms();
+  const { aead } = exchange.algorithms;
   let counter = 0n;
   return (bytes, associatedData) => {
     const chunkNonce = concatBytes(nonce);

@@ -3,15 +3,8 @@
  *
  * It does not need Node.js.
  */
-import type { SenderContext } from "hpke";
-import {
-  type Bytes,
-  concatBytes,
-  keyBytes,
-  loadAlgorithms,
-  setupRecipient,
-  setupSender,
-} from "./hpke.ts";
+import type { AEAD, KDF, RecipientContext, SenderContext } from "hpke";
+import { type Bytes, concatBytes, keyBytes, loadAlgorithms, setupSender } from "./hpke.ts";
 
 export const mediaTypes = {
   keys: "application/ohttp-keys",
@@ -31,8 +24,8 @@ export type KeyConfig = {
 
 /** The ids in HPKE's registry: DHKEM(X25519, HKDF-SHA256); HKDF-SHA256 with AES-128-GCM. */
 const kem = Uint8Array.of(0, 0x20);
-const algorithms = Uint8Array.of(0, 1, 0, 1);
-const headerBytes = 1 + kem.length + algorithms.length;
+const algorithmIds = Uint8Array.of(0, 1, 0, 1);
+const headerBytes = 1 + kem.length + algorithmIds.length;
 /** The header and the ephemeral key, with which every request starts. */
 export const prefixBytes = headerBytes + keyBytes;
 /** The largest request before encryption, which adds a header, a key, and the tag of AES-GCM. */
@@ -47,8 +40,8 @@ const noAssociatedData = new Uint8Array();
 
 /** @see RFC 9458 §3.1 */
 export function writeKeyConfig({ id, publicKey }: KeyConfig): Bytes {
-  const lengthOfAlgorithms = Uint8Array.of(0, algorithms.length);
-  return concatBytes(Uint8Array.of(id), kem, publicKey, lengthOfAlgorithms, algorithms);
+  const lengthOfAlgorithms = Uint8Array.of(0, algorithmIds.length);
+  return concatBytes(Uint8Array.of(id), kem, publicKey, lengthOfAlgorithms, algorithmIds);
 }
 
 /** @throws Error if it is malformed, or offers no supported algorithms */
@@ -60,10 +53,10 @@ export function readKeyConfig(bytes: Uint8Array): KeyConfig {
   const isSupported =
     areBytesEqual(bytes.subarray(1, 1 + kem.length), kem) &&
     length === offered.length &&
-    length % algorithms.length === 0 &&
-    Array.from({ length: length / algorithms.length }, (_, index) =>
-      offered.subarray(index * algorithms.length, (index + 1) * algorithms.length),
-    ).some((entry) => areBytesEqual(entry, algorithms));
+    length % algorithmIds.length === 0 &&
+    Array.from({ length: length / algorithmIds.length }, (_, index) =>
+      offered.subarray(index * algorithmIds.length, (index + 1) * algorithmIds.length),
+    ).some((entry) => areBytesEqual(entry, algorithmIds));
   if (isSupported) return { id, publicKey: concatBytes(bytes.subarray(1 + kem.length, keyEnd)) };
   throw new Error("a key configuration: expected X25519, HKDF-SHA256 and AES-128-GCM");
 }
@@ -84,18 +77,19 @@ export type SealedRequest = {
 
 /** @see RFC 9458 §4.3 */
 export async function sealRequest(key: KeyConfig, request: Uint8Array): Promise<SealedRequest> {
-  const { prefix, ephemeral, context } = await startRequest(key, requestLabel);
+  const { prefix, exchange } = await startRequest(key, requestLabel);
   return {
-    sealed: concatBytes(prefix, await context.Seal(request)),
-    openResponse: (sealed) => openResponse({ ephemeral, context }, sealed),
+    sealed: concatBytes(prefix, await exchange.context.Seal(request)),
+    openResponse: (sealed) => openResponse(exchange, sealed),
   };
 }
 
 /** @param label names the protocol, so that a message of one protocol is invalid in another */
 export async function startRequest(key: KeyConfig, label: string) {
-  const header = concatBytes(Uint8Array.of(key.id), kem, algorithms);
+  const header = concatBytes(Uint8Array.of(key.id), kem, algorithmIds);
   const { ephemeral, context } = await setupSender(key.publicKey, buildInfo(label, header));
-  return { prefix: concatBytes(header, ephemeral), ephemeral, context };
+  const exchange = { ephemeral, context, algorithms: await loadAlgorithms() };
+  return { prefix: concatBytes(header, ephemeral), exchange };
 }
 
 export type OpenedRequest = {
@@ -114,47 +108,56 @@ export function parseSealedHeader(
 ): { readonly keyId: number; readonly ephemeral: Bytes } | null {
   const [keyId = 0] = sealed;
   const ephemeral = concatBytes(sealed.subarray(headerBytes, prefixBytes));
-  const isSupported = areBytesEqual(sealed.subarray(1, headerBytes), concatBytes(kem, algorithms));
+  const isSupported = areBytesEqual(
+    sealed.subarray(1, headerBytes),
+    concatBytes(kem, algorithmIds),
+  );
   return isSupported && ephemeral.length === keyBytes ? { keyId, ephemeral } : null;
 }
 
 /** Rejects with an Error if it was not encrypted to that key */
 export async function openRequest(
-  privateKey: Uint8Array,
+  recipient: Recipient,
   sealed: Uint8Array,
 ): Promise<OpenedRequest> {
-  const exchange = await acceptRequest(privateKey, sealed, requestLabel);
+  const exchange = await acceptRequest(recipient, sealed, requestLabel);
   return {
     request: new Uint8Array(await exchange.context.Open(sealed.subarray(prefixBytes))),
     async sealResponse(response) {
       const responseNonce = crypto.getRandomValues(new Uint8Array(secretBytes));
       const { key, nonce } = await deriveResponseKey(exchange, responseNonce, responseLabel);
-      const { aead } = await loadAlgorithms();
+      const { aead } = exchange.algorithms;
       return concatBytes(responseNonce, await aead.Seal(key, nonce, noAssociatedData, response));
     },
   };
 }
 
 /** The recipient's side of `startRequest`. */
-export async function acceptRequest(privateKey: Uint8Array, sealed: Uint8Array, label: string) {
+export async function acceptRequest(recipient: Recipient, sealed: Uint8Array, label: string) {
   const { ephemeral } = parseSealedHeader(sealed) ?? {};
   if (ephemeral === undefined) {
     throw new Error("expected a request that is encrypted by X25519, HKDF-SHA256 and AES-128-GCM");
   }
-  const info = buildInfo(label, sealed.subarray(0, headerBytes));
-  return { ephemeral, context: await setupRecipient(privateKey, ephemeral, info) };
+  return await recipient(ephemeral, buildInfo(label, sealed.subarray(0, headerBytes)));
 }
 
 /** What the client and the gateway share for one request and its response. */
 export type Exchange = {
   readonly ephemeral: Uint8Array;
   readonly context: Pick<SenderContext, "Export">;
+  readonly algorithms: { readonly kdf: KDF; readonly aead: AEAD };
 };
+
+/** Holds a private key. `createRecipient` makes one. */
+export type Recipient = (
+  ephemeral: Uint8Array,
+  info: Uint8Array,
+) => Promise<Exchange & { readonly context: RecipientContext }>;
 
 export async function openResponse(exchange: Exchange, sealed: Uint8Array): Promise<Bytes> {
   const responseNonce = sealed.subarray(0, secretBytes);
   const { key, nonce } = await deriveResponseKey(exchange, responseNonce, responseLabel);
-  const { aead } = await loadAlgorithms();
+  const { aead } = exchange.algorithms;
   return new Uint8Array(
     await aead.Open(key, nonce, noAssociatedData, sealed.subarray(secretBytes)),
   );
@@ -162,11 +165,11 @@ export async function openResponse(exchange: Exchange, sealed: Uint8Array): Prom
 
 /** @see RFC 9458 §4.4 */
 export async function deriveResponseKey(
-  { ephemeral, context }: Exchange,
+  { ephemeral, context, algorithms }: Exchange,
   responseNonce: Uint8Array,
   label: string,
 ) {
-  const { kdf, aead } = await loadAlgorithms();
+  const { kdf, aead } = algorithms;
   const secret = await context.Export(utf8.encode(label), secretBytes);
   const extracted = await kdf.Extract(concatBytes(ephemeral, responseNonce), secret);
   return {

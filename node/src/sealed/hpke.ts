@@ -71,7 +71,7 @@ export async function setupSender(
   return { ephemeral: encapsulatedSecret, context: ctx };
 }
 
-export async function setupRecipient(
+async function setupRecipient(
   privateKey: Uint8Array,
   ephemeral: Uint8Array,
   info: Uint8Array,

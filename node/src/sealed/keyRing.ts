@@ -6,66 +6,78 @@
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 import type { At } from "../framework/service.ts";
-import {
-  type OpenedRequest,
-  openRequest,
-  parseSealedHeader,
-  writeKeyConfig,
-} from "./encapsulation.ts";
-import { generateKeyPair, type KeyPair } from "./hpke.ts";
-import { type KeyStatement, keyStatementText } from "./keyStatement.ts";
+import { parseSealedHeader, type Recipient, writeKeyConfig } from "./encapsulation.ts";
+import { generateKeyPair } from "./hpke.ts";
+import { type KeyStatement, keyStatementText, type SealedKey } from "./keyStatement.ts";
+import { createRecipient } from "./recipient.ts";
 
-export type KeySigner = Pick<
-  At<never>,
-  "member" | "endpoint" | "chain" | "sign" | "quote" | "members"
->;
+type KeySigner = Pick<At<never>, "member" | "endpoint" | "chain" | "sign" | "quote">;
 
-export type KeyRing = {
-  /** The statement for the newest key. Rejects with an Error while there is no quote for it */
-  statement(signer: KeySigner): Promise<KeyStatement>;
+export type KeyRing<Opened> = {
+  /** The newest key, signed by the member's wallet. */
+  statement(signer: KeySigner): Promise<SealedKey>;
+  /** The same with a quote. Rejects with an Error while there is no quote for it */
+  quotedStatement(signer: KeySigner): Promise<KeyStatement>;
   /** Decrypts a request. A replayed request is rejected. */
-  open(sealed: Uint8Array): Promise<OpenedRequest | "unknown" | "repeated">;
+  open(sealed: Uint8Array): Promise<Opened | "unknown" | "repeated">;
 };
 
-type Key = KeyPair & {
+type Key = {
   readonly id: number;
+  /** The public key's configuration, in hex. */
+  readonly config: string;
+  readonly recipient: Recipient;
   readonly sinceMs: number;
   /**
    * The ephemeral keys of all requests that were encrypted to this key, each as a string of 32 characters. They are
    * used to detect replays.
    */
   readonly requestIds: Set<string>;
-  statement: Promise<KeyStatement> | null;
+  /** Signatures and quotes are slow, so each is made once. */
+  statement: SealedKey | null;
+  quotedStatement: Promise<KeyStatement> | null;
 };
 
 const rotationIntervalMs = 3_600_000;
 /** Clients may continue to use a known key for this long. */
 const validMs = 2 * rotationIntervalMs;
-/** Limits the replay set to about five megabytes per key. A flood of requests causes an earlier key rotation. */
-const requestsMax = 50_000;
 const keysMax = 4;
 
-/** @param nowMs a clock that no host can set */
-export function createKeyRing(nowMs: () => number): KeyRing {
+/**
+ * @param nowMs a clock that no host can set
+ * @param openRequest decrypts a request of this ring's protocol
+ * @param requestsMax after this many requests, which take five megabytes to remember, the ring offers a new key. The
+ * old key accepts as many again, so a key that was just fetched works even during a flood.
+ */
+export function createKeyRing<Opened>(
+  nowMs: () => number,
+  openRequest: (recipient: Recipient, sealed: Uint8Array) => Promise<Opened>,
+  requestsMax = 50_000,
+): KeyRing<Opened> {
   let keys: readonly Key[] = [];
+  let lastId = 0;
   let pendingKey: Promise<Key> | null = null;
+  const isValid = ({ sinceMs, requestIds }: Key) =>
+    nowMs() - sinceMs < validMs && requestIds.size < 2 * requestsMax;
 
   async function createKey(): Promise<Key> {
-    const [previousKey] = keys;
-    const id = ((previousKey?.id ?? 0) + 1) % 256;
-    const keyFields = {
-      ...(await generateKeyPair()),
-      id,
+    const { privateKey, publicKey } = await generateKeyPair();
+    lastId = (lastId + 1) % 256;
+    const key: Key = {
+      id: lastId,
+      config: bytesToHex(writeKeyConfig({ id: lastId, publicKey })),
+      recipient: await createRecipient(privateKey),
       sinceMs: nowMs(),
-      requestIds: new Set<string>(),
+      requestIds: new Set(),
+      statement: null,
+      quotedStatement: null,
     };
-    const key: Key = { ...keyFields, statement: null };
     keys = [key, ...keys].slice(0, keysMax);
     return key;
   }
 
   async function getCurrentKey(): Promise<Key> {
-    keys = keys.filter(({ sinceMs }) => nowMs() - sinceMs < validMs);
+    keys = keys.filter(isValid);
     const [key] = keys;
     const isUsable =
       key && nowMs() - key.sinceMs < rotationIntervalMs && key.requestIds.size < requestsMax;
@@ -77,25 +89,24 @@ export function createKeyRing(nowMs: () => number): KeyRing {
   }
 
   return {
-    async statement(signer) {
+    statement: async (signer) => signKey(await getCurrentKey(), signer),
+    async quotedStatement(signer) {
       const key = await getCurrentKey();
-      // Quotes are slow, so each key's statement is cached.
-      key.statement ??= signKeyStatement(key, signer).catch((error: unknown) => {
-        key.statement = null;
+      key.quotedStatement ??= quoteKey(key, signer).catch((error: unknown) => {
+        key.quotedStatement = null;
         throw error;
       });
-      return key.statement;
+      return key.quotedStatement;
     },
     async open(sealed) {
       const header = parseSealedHeader(sealed);
       if (header === null) return "unknown";
-      const { keyId, ephemeral } = header;
-      const key = keys.find(({ id, sinceMs }) => id === keyId && nowMs() - sinceMs < validMs);
-      if (key === undefined || key.requestIds.size >= 2 * requestsMax) return "unknown";
-      const opened = await openRequest(key.privateKey, sealed).catch(() => null);
+      const key = keys.find((candidate) => candidate.id === header.keyId && isValid(candidate));
+      if (key === undefined) return "unknown";
+      const opened = await openRequest(key.recipient, sealed).catch(() => null);
       if (opened === null) return "unknown";
       // Checked last, and without an await before `add`: of two concurrent copies, only one passes.
-      const requestId = Buffer.from(ephemeral).toString("latin1");
+      const requestId = Buffer.from(header.ephemeral).toString("latin1");
       if (key.requestIds.has(requestId)) return "repeated";
       key.requestIds.add(requestId);
       return opened;
@@ -103,9 +114,18 @@ export function createKeyRing(nowMs: () => number): KeyRing {
   };
 }
 
-async function signKeyStatement(key: Key, signer: KeySigner): Promise<KeyStatement> {
-  const { member, endpoint, chain } = signer;
-  const config = bytesToHex(writeKeyConfig(key));
-  const text = keyStatementText({ ...chain, member, config });
-  return { member, endpoint, config, signature: signer.sign(text), ...(await signer.quote(text)) };
+function signKey(key: Key, { member, chain, sign }: KeySigner): SealedKey {
+  const { config } = key;
+  key.statement ??= {
+    member,
+    config,
+    signature: sign(keyStatementText({ ...chain, member, config })),
+  };
+  return key.statement;
+}
+
+async function quoteKey(key: Key, signer: KeySigner): Promise<KeyStatement> {
+  const statement = signKey(key, signer);
+  const quote = await signer.quote(keyStatementText({ ...signer.chain, ...statement }));
+  return { ...statement, endpoint: signer.endpoint, ...quote };
 }

@@ -34,7 +34,7 @@ export async function serveClients(
 ): Promise<Clients> {
   const { config, services, log, metrics, nodeState } = context;
   const { count, observe } = metrics;
-  const { publicRoutes: routes } = config;
+  const { publicRoutes: routes, sites } = config;
   const isDebug = config.logLevel === "debug";
   const nodeApi = createNodeApi({
     etcdVersion: config.etcdVersion,
@@ -69,8 +69,10 @@ export async function serveClients(
     listCertificates: listStatuses,
     host: config.httpHost,
     port: config.httpPort,
-    publicPort: routes.length === 0 ? undefined : { port: config.publicPort, routes },
+    publicPort:
+      routes.length + sites.length === 0 ? undefined : { port: config.publicPort, routes },
     origins: config.corsOrigins,
+    sites,
     rateLimit: config.rateLimit,
     trustedProxies: config.trustedProxies,
     proxyProtocolFrom: config.proxyProtocolFrom,

@@ -84,7 +84,7 @@ export async function loadServiceSet(
     );
   }
   const kept = builtIn.filter(({ name }) => loaded.every((other) => other.name !== name));
-  const services = [...kept, ...loaded];
+  const services = [...kept.map((each): AnyService => ({ ...each, isBuiltIn: true })), ...loaded];
   const taken = findTakenRoutes(services, replaceableRoutes);
   if (taken.length > 0) throw servicesError(taken.join("\n"));
   return { services, ownServices: loaded };

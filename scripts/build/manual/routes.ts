@@ -3,7 +3,7 @@ import type { Call } from "../../../node/src/framework/anyService.ts";
 import { isWrite } from "../../../node/src/framework/rights.ts";
 import { serviceKey } from "../../../node/src/framework/tables.ts";
 import type { RouteDescription } from "../../../node/src/http/routes/openapi.ts";
-import { directRoutes, listRoutes } from "../../../node/src/http/routes/table.ts";
+import { directRoutes, listRoutes, sealedRoutes } from "../../../node/src/http/routes/table.ts";
 import { aliases, services } from "../../../node/src/services/registry.ts";
 import type { Pages } from "./files.ts";
 import { formatPage, formatTable } from "./markdown.ts";
@@ -34,6 +34,9 @@ export function generateRoutesPage(): Pages {
     formatRoutes(
       routes.filter(({ declared, alias }) => declared === undefined && alias === undefined),
     ),
+    "## For web pages",
+    "With `SITES`, the public port serves [sealed calls](docs/reference/pages.md).",
+    formatRoutes(sealedRoutes),
     "## etcd's routes",
     etcdIntroduction,
     formatCode(

@@ -17,6 +17,7 @@ const core = [
   "aws4",
   "croner",
   "hono",
+  "hpke",
   "ox",
   "pino",
   "ws",
@@ -27,7 +28,7 @@ export const packageLists: Readonly<
   Record<"core" | "node" | "pages" | "connect" | "bundler", readonly string[]>
 > = {
   core,
-  node: [...core, "hpke", "ipfs-unixfs-importer", "pg"],
+  node: [...core, "ipfs-unixfs-importer", "pg"],
   /** Images copy single files of these two lists. */
   pages: ["swagger-ui-dist"],
   connect: [

@@ -15,6 +15,7 @@ import {
   sealRequest,
 } from "../../../node/src/sealed/encapsulation.ts";
 import { generateKeyPair } from "../../../node/src/sealed/hpke.ts";
+import { createRecipient } from "../../../node/src/sealed/recipient.ts";
 import { startMembers } from "../../node/services/privacy/members.ts";
 import { byteMutations, mutateBytes } from "../support/mutations.ts";
 import { runs } from "../support/runs.ts";
@@ -72,7 +73,7 @@ test("a tampered encrypted request cannot be decrypted", async () => {
     fc.property(byteMutations, async (mutation) => {
       const mutated = mutateBytes(sealed, mutation);
       fc.pre(Buffer.compare(mutated, sealed) !== 0);
-      await expect(openRequest(privateKey, mutated)).rejects.toThrow();
+      await expect(openRequest(await createRecipient(privateKey), mutated)).rejects.toThrow();
     }),
     runs(200),
   );

@@ -19,6 +19,7 @@ test("only the required variables are needed, and the others have defaults", () 
     httpHost: "0.0.0.0",
     httpPort: 8_080,
     publicRoutes: [],
+    sites: [],
     publicPort: 8_079,
     peerHost: "0.0.0.0",
     peerPort: 9_090,
@@ -205,6 +206,27 @@ test("TCB_POLICY accepts Intel's statuses except Revoked", () => {
     /^TCB_POLICY: expected some/,
   );
 });
+
+test("SITES are stored as browsers send them, however they are typed", () => {
+  const SITES = " HTTPS://App.Example/ ,https://app.example:443, http://localhost:3000/,";
+  expect(parseTestConfig({ SITES }).sites).toEqual([
+    "https://app.example",
+    "http://localhost:3000",
+  ]);
+});
+
+test.each([
+  "app.example",
+  "*",
+  "https://*.example",
+  "https://a.example/notes",
+  "http://a.example",
+  "http://127.0.0.1.example",
+  "https://a.example https://b.example",
+  "null",
+])("SITES=%s is refused", (SITES) =>
+  expect(configProblems({ SITES })[0]).toMatch(/^SITES: expected origins without a path/),
+);
 
 test("CORS_ORIGINS accepts only origins in the form that browsers send", () => {
   const origins = ["https://app.example", "http://localhost:3000"];

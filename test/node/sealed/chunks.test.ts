@@ -10,10 +10,13 @@ import {
 } from "../../../node/src/sealed/chunks.ts";
 import { openRequest, sealRequest } from "../../../node/src/sealed/encapsulation.ts";
 import { concatBytes, generateKeyPair } from "../../../node/src/sealed/hpke.ts";
+import { createRecipient } from "../../../node/src/sealed/recipient.ts";
 
 /** The example in the appendix of draft-ietf-ohai-chunked-ohttp. */
 const vector = {
-  privateKey: hexToBytes("1c190d72acdbe4dbc69e680503bb781a932c70a12c8f3754434c67d8640d8698"),
+  recipient: await createRecipient(
+    hexToBytes("1c190d72acdbe4dbc69e680503bb781a932c70a12c8f3754434c67d8640d8698"),
+  ),
   request: "00034745540568747470730b6578616d706c652e636f6d012f",
   sealedRequest: hexToBytes(
     "01002000010001" +
@@ -31,7 +34,7 @@ const vector = {
 };
 
 test("the draft's example request is decrypted, and its example response is produced and decrypted", async () => {
-  const { request, exchange } = await openChunkedRequest(vector.privateKey, vector.sealedRequest);
+  const { request, exchange } = await openChunkedRequest(vector.recipient, vector.sealedRequest);
   expect(bytesToHex(request)).toBe(vector.request);
 
   const seal = await createResponseSealer(exchange, hexToBytes(vector.responseNonce));
@@ -54,11 +57,12 @@ test("a request that is cut off, extended or changed at any byte is refused", as
     whole.with(at, byte ^ 1),
   ]);
   for (const sealed of [...damaged, concatBytes(whole, Uint8Array.of(0))])
-    await expect(openChunkedRequest(vector.privateKey, sealed)).rejects.toThrow();
+    await expect(openChunkedRequest(vector.recipient, sealed)).rejects.toThrow();
 });
 
 const { privateKey, publicKey } = await generateKeyPair();
 const key = { id: 1, publicKey };
+const recipient = await createRecipient(privateKey);
 
 test("an oblivious request is not a valid chunked request, nor the other way round", async () => {
   const whole = (await sealRequest(key, utf8ToBytes("a"))).sealed;
@@ -66,9 +70,9 @@ test("an oblivious request is not a valid chunked request, nor the other way rou
   const asChunk = concatBytes(whole.subarray(0, 39), Uint8Array.of(0), whole.subarray(39));
   const asWhole = concatBytes(chunked.subarray(0, 39), chunked.subarray(40));
   for (const sealed of [whole, asChunk])
-    await expect(openChunkedRequest(privateKey, sealed)).rejects.toThrow();
+    await expect(openChunkedRequest(recipient, sealed)).rejects.toThrow();
   for (const sealed of [chunked, asWhole])
-    await expect(openRequest(privateKey, sealed)).rejects.toThrow();
+    await expect(openRequest(recipient, sealed)).rejects.toThrow();
 });
 
 const eventStream = { headers: { "content-type": "text/event-stream" } };
@@ -77,7 +81,7 @@ const eventStream = { headers: { "content-type": "text/event-stream" } };
 async function exchangeCall(init: ResponseInit, pieces: readonly string[]) {
   const body = new Uint8Array();
   const call = await sealCall(key, { method: "GET", path: "/notes", fields: [["a", "b"]], body });
-  const { request, exchange } = await openChunkedRequest(privateKey, call.sealed);
+  const { request, exchange } = await openChunkedRequest(recipient, call.sealed);
   const head = new Response(null, init);
   const chunks = await Array.fromAsync(sealResponse(exchange, head, pieces.map(utf8ToBytes)));
   const open = (sent: readonly Uint8Array[]) => call.openResponse(ReadableStream.from(sent));
@@ -119,16 +123,17 @@ test("short requests, responses and events each have one length", async () => {
 });
 
 test.each([
-  ["dropped", [0, 2, 3], "1"],
-  ["repeated", [0, 1, 1, 2, 3], "12"],
-  ["swapped", [0, 2, 1, 3], "1"],
-  ["cut off", [0, 1, 2], "123"],
-  ["ended early", [0, 1, 3], "12"],
-  ["taken from another stream", [0, 5, 2, 3], "1"],
-  ["added after the end", [0, 1, 2, 3, 3], "123"],
+  ["dropped", [0, 1, 3, 4], "1"],
+  ["repeated", [0, 1, 2, 2, 3, 4], "12"],
+  ["swapped", [0, 1, 3, 2, 4], "1"],
+  ["cut off", [0, 1, 2, 3], "123"],
+  ["ended early", [0, 1, 2, 4], "12"],
+  ["taken from another stream", [0, 1, 7, 3, 4], "1"],
+  ["added after the end", [0, 1, 2, 3, 4, 4], "123"],
 ])("a stream fails after its last good event if chunks are %s", async (_, order, expected) => {
   const events = ["1", "2", "3"].map((data) => `data: ${data}\n\n`);
   const { chunks, open } = await exchangeCall(eventStream, events);
+  // The chunk at 0 has the headers.
   const all = [...chunks, ...(await exchangeCall(eventStream, events)).chunks];
   const { body } = await open(order.flatMap((at) => all[at] ?? []));
   let received = "";

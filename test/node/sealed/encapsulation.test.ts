@@ -9,7 +9,8 @@ import {
   writeKeyConfig,
   writeKeyList,
 } from "../../../node/src/sealed/encapsulation.ts";
-import { derivePublicKey, generateKeyPair, setupRecipient } from "../../../node/src/sealed/hpke.ts";
+import { derivePublicKey, generateKeyPair } from "../../../node/src/sealed/hpke.ts";
+import { createRecipient } from "../../../node/src/sealed/recipient.ts";
 
 /** RFC 9458, appendix A: the gateway's key, its configuration, and one exchange. */
 const vector = {
@@ -33,7 +34,10 @@ test("the RFC's example key configuration is read, and its example request is de
   const { id, publicKey } = readKeyConfig(vector.config);
   expect(id).toBe(1);
   expect(publicKey).toEqual(await derivePublicKey(vector.privateKey));
-  const { request } = await openRequest(vector.privateKey, vector.sealedRequest);
+  const { request } = await openRequest(
+    await createRecipient(vector.privateKey),
+    vector.sealedRequest,
+  );
   expect(bytesToHex(request)).toBe(vector.request);
   const read = { method: "GET", scheme: "https", authority: "example.com", path: "/" };
   expect(readRequest(request)).toEqual({ ...read, fields: [], body: new Uint8Array() });
@@ -41,8 +45,8 @@ test("the RFC's example key configuration is read, and its example request is de
 
 test("the RFC's example response is decrypted", async () => {
   const ephemeral = vector.sealedRequest.subarray(7, 39);
-  const context = await setupRecipient(vector.privateKey, ephemeral, vector.info);
-  const response = await openResponse({ ephemeral, context }, vector.sealedResponse);
+  const exchange = await (await createRecipient(vector.privateKey))(ephemeral, vector.info);
+  const response = await openResponse(exchange, vector.sealedResponse);
   expect(bytesToHex(response)).toBe(vector.response);
   expect(readResponse(response)).toEqual({ status: 200, fields: [], body: new Uint8Array() });
 });
@@ -54,14 +58,16 @@ test("a request can be decrypted only by its gateway, and the response only by i
     sealRequest(key, utf8ToBytes("who?")),
     sealRequest(key, utf8ToBytes("who?")),
   ]);
-  const opened = await openRequest(privateKey, sent.sealed);
+  const opened = await openRequest(await createRecipient(privateKey), sent.sealed);
   expect(opened.request).toEqual(utf8ToBytes("who?"));
   const sealedResponse = await opened.sealResponse(utf8ToBytes("me"));
   expect(await sent.openResponse(sealedResponse)).toEqual(utf8ToBytes("me"));
   await expect(other.openResponse(sealedResponse)).rejects.toThrow();
-  await expect(openRequest((await generateKeyPair()).privateKey, sent.sealed)).rejects.toThrow();
+  await expect(
+    openRequest(await createRecipient((await generateKeyPair()).privateKey), sent.sealed),
+  ).rejects.toThrow();
   const elsewhere = Uint8Array.from(sent.sealed, (byte, at) => (at === 0 ? 8 : byte));
-  await expect(openRequest(privateKey, elsewhere)).rejects.toThrow();
+  await expect(openRequest(await createRecipient(privateKey), elsewhere)).rejects.toThrow();
 });
 
 test("a key configuration survives a round trip, and unsupported ones are refused", async () => {

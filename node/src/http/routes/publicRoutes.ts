@@ -63,6 +63,25 @@ export function findPublicRoutesProblem(
   return `PUBLIC_ROUTES: ${unknown.join(", ")} cannot be public, because no service declares such a route; expected a service's route, or the node's status or health, such as ${examples}`;
 }
 
+/** Chooses the routes of a router that strangers can reach. */
+export type RouteFilter = {
+  isServed(route: RouteDescription): boolean;
+  notFound(path: string): RequestError;
+};
+
+export function createPublicFilter(routes: readonly string[]): RouteFilter {
+  return {
+    isServed(route) {
+      const key = toRouteKey(route);
+      return route.declared?.call.isPublic ?? (ownRoutes.includes(key) && routes.includes(key));
+    },
+    notFound(path) {
+      const message = `no such public path: ${quoted(path)}; expected one of PUBLIC_ROUTES: ${routes.join(", ") || "it has none"}`;
+      return new RequestError({ code: "request.unknownPath" }, message);
+    },
+  };
+}
+
 /**
  * Keeps the listed routes. A route that competes with one of them for some paths stays too, and responds with 404.
  * Otherwise `GET /items/:id` would get the requests for an unlisted `GET /items/all`.
@@ -70,25 +89,17 @@ export function findPublicRoutesProblem(
 export function selectPublicRoutes(
   endpoints: readonly Endpoint[],
   directRoutes: readonly RouteDescription[],
-  routes: readonly string[],
+  { isServed, notFound }: RouteFilter,
 ): readonly Endpoint[] {
-  const listed = endpoints.filter((endpoint) => {
-    const key = toRouteKey(endpoint);
-    return endpoint.declared?.call.isPublic ?? (ownRoutes.includes(key) && routes.includes(key));
-  });
+  const listed = endpoints.filter(isServed);
   const competing = [...endpoints.filter((each) => !listed.includes(each)), ...directRoutes].filter(
     (route) => listed.some((other) => overlaps(route, other)),
   );
-  const handle: Endpoint["handle"] = (_, { req }) => Promise.reject(notPublic(req.path, routes));
+  const handle: Endpoint["handle"] = (_, { req }) => Promise.reject(notFound(req.path));
   return [
     ...listed,
     ...competing.map(({ method, path, about }) => ({ method, path, about, handle })),
   ];
-}
-
-export function notPublic(path: string, routes: readonly string[]): RequestError {
-  const message = `no such public path: ${quoted(path)}; expected one of PUBLIC_ROUTES: ${routes.join(", ")}`;
-  return new RequestError({ code: "request.unknownPath" }, message);
 }
 
 /** If a user's service has replaced a built-in route, the later declaration counts. */

@@ -42,6 +42,18 @@ export const directRoutes: readonly DirectRoute[] = [
   ),
 ];
 
+export const sealedPath = "/sealed";
+
+/** Only the public port has these, and only with `SITES`. They bypass the router, so a service may use the path too. */
+export const sealedRoutes: readonly RouteDescription[] = [
+  {
+    method: "GET",
+    path: sealedPath,
+    about: "this member's key for sealed calls, signed by its wallet",
+  },
+  { method: "POST", path: sealedPath, about: "a web page's call, encrypted to that key" },
+];
+
 /** A service that is older than these routes may have one of them, and then replaces it. */
 const replaceableOwnRoutes = ["GET /livez", "GET /readyz", "GET /summary", "GET /transactions"];
 

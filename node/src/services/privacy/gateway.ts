@@ -6,18 +6,16 @@ import type { At } from "../../framework/service.ts";
 import {
   type BinaryRequest,
   type BinaryResponse,
+  headBytesMax,
   isHeadWithin,
   padMessage,
   readRequest,
   writeResponse,
 } from "../../sealed/binaryHttp.ts";
+import type { OpenedRequest } from "../../sealed/encapsulation.ts";
 import { concatBytes } from "../../sealed/hpke.ts";
 import type { KeyRing } from "../../sealed/keyRing.ts";
 
-/**
- * The same limit as for plain HTTP requests. Routes rely on it, because very long query strings take seconds to parse.
- */
-const headBytesMax = 16 * 1024;
 const responseBytesMax = 4 * 1_048_576;
 /** Bounds the memory for requests in flight. */
 const inFlightMax = 64;
@@ -36,7 +34,7 @@ export type Gateway = {
   handledCount(): number;
 };
 
-export function createGateway(ring: Pick<KeyRing, "open">): Gateway {
+export function createGateway(ring: Pick<KeyRing<OpenedRequest>, "open">): Gateway {
   const decryptedRequests = new WeakSet<Request>();
   let [inFlight, handledCount] = [0, 0];
 

@@ -42,7 +42,7 @@ const messageType = { key: 0, traffic: 1, request: 2 } as const;
 const declineReasons: readonly DeclineReason[] = ["unknown", "repeated", "busy"];
 
 type PeerDependencies = {
-  readonly ring: KeyRing;
+  readonly ring: KeyRing<unknown>;
   readonly gateway: Gateway;
   readonly traffic: (context: MemberContext) => Traffic;
 };
@@ -54,7 +54,7 @@ export async function handlePeerRequest(
 ): Promise<Uint8Array> {
   switch (request[0]) {
     case messageType.key:
-      return Buffer.from(JSON.stringify(await dependencies.ring.statement(context)));
+      return Buffer.from(JSON.stringify(await dependencies.ring.quotedStatement(context)));
     case messageType.traffic:
       return Buffer.from(
         JSON.stringify({ endpoint: context.endpoint, ...dependencies.traffic(context) }),

@@ -154,7 +154,7 @@ test("scripts/README.md lists exactly the folders of which the sidecar has modul
 
 test("the core has no package of an optional service, of the command line or of the tests", () => {
   const paths = Object.keys(pruneLockFile(lock, packageLists.core).packages);
-  const others = ["ipfs-unixfs-importer", "multiformats", "pg", "hpke", "viem", "typescript"];
+  const others = ["ipfs-unixfs-importer", "multiformats", "pg", "viem", "typescript"];
   expect(paths.filter((path) => others.some((name) => path.endsWith(`/${name}`)))).toEqual([]);
 });
 
