@@ -7,7 +7,10 @@ import type { Socket } from "node:net";
 import { getErrorMessage, quoted } from "../errors.ts";
 import type { Count } from "../runtime/ports.ts";
 import { headBytesMax, isHeadWithin, readRequest } from "../sealed/binaryHttp.ts";
+import { sessionPath } from "../sealed/session.ts";
 import { createApp, handleError } from "./app.ts";
+import { createSessionCheck, readSessionStart } from "./auth/sessions.ts";
+import { getClientNetwork } from "./clientAddress.ts";
 import { refuseAnchored } from "./etcd/anchored/header.ts";
 import { RequestError } from "./message/problem.ts";
 import { assignRequestId } from "./message/requestId.ts";
@@ -40,6 +43,7 @@ export function createSealedApp(options: AppOptions) {
     if (name !== "http_requests_total") options.count(name, ...rest);
   };
   const app = createApp({ ...options, count }, pageRoutes);
+  const checkSession = createSessionCheck(options.service, options.sites ?? []);
 
   /** @param signal aborted if the page disconnects */
   return async (bytes: Uint8Array, socket: Socket, signal: AbortSignal): Promise<InnerResponse> => {
@@ -48,17 +52,25 @@ export function createSealedApp(options: AppOptions) {
       // Routes set headers on this response. It is never sent, so the gateway cannot see them.
       const outgoing = new ServerResponse(incoming);
       assignRequestId(incoming, outgoing);
-      // The page's session, if it has one, is in `incoming.headers.authorization`.
-      const hasEnded = () => false;
-      const response = await app.fetch(request, { incoming, outgoing });
-      return { head: response, body: readBody(response, signal, hasEnded) };
+      const token = incoming.headers.authorization;
+      const requester = {
+        address: getClientNetwork(incoming),
+        name: `${socket.remotePort}`,
+        signal,
+      };
+      const visitor = token === undefined ? undefined : await checkSession(token, requester);
+      const response =
+        request.method === "GET" && incoming.url === sessionPath
+          ? Response.json(await readSessionStart(options.service))
+          : await app.fetch(request, { incoming, outgoing, visitor });
+      return { head: response, body: readBody(response, signal) };
     } catch (error) {
       const { status, type, headers, body } = handleError(options.log, sealedPath, error);
       const response = new Response(body, {
         status,
         headers: { ...headers, "content-type": type },
       });
-      return { head: response, body: readBody(response, signal, () => false) };
+      return { head: response, body: readBody(response, signal) };
     }
   };
 }
@@ -90,19 +102,14 @@ function decodeRequest(bytes: Uint8Array, socket: Socket, signal: AbortSignal) {
   return { request, incoming };
 }
 
-/**
- * Cancels the body as soon as the page disconnects, also while a stream is silent.
- *
- * @param hasEnded is checked before each piece, including a watch's heartbeats. Once it is true, the body fails.
- */
-function readBody({ body }: Response, signal: AbortSignal, hasEnded: () => boolean) {
+/** Cancels the body as soon as the page disconnects, also while a stream is silent. */
+function readBody({ body }: Response, signal: AbortSignal) {
   const reader = (body ?? new Blob().stream()).getReader();
   const cancel = () => void reader.cancel().catch(() => undefined);
   if (signal.aborted) cancel();
   else signal.addEventListener("abort", cancel);
   async function* readPieces() {
     for (let next = await reader.read(); !next.done; next = await reader.read()) {
-      if (hasEnded()) throw new Error("the session has ended");
       // A raw route's stream may also have strings.
       yield Buffer.from(next.value);
     }
