@@ -178,6 +178,6 @@ function requireAnonymousRoom(
   const need = addedBytes === null ? "may store more" : `would store ${addedBytes}`;
   const detail =
     `this ${need} bytes, and callers without a login have used ${liveBytes} of the ${bytesMax} that are open to this call: ` +
-    "sign in, try again later, or ask the operator to free their share of the store";
+    "log in to the store, try again later, or ask the operator to free their share of the store";
   throw new TemporaryRefusal(409, "anonymous.full", { detail });
 }
