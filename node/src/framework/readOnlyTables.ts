@@ -1,7 +1,7 @@
 /** A service's tables for code that only reads them. */
 import type { ReplacedKeys } from "../stateMachine/backup/progress.ts";
 import { rangeBytesMax } from "../stateMachine/limits.ts";
-import { type Bytes, isWithin, toBytes } from "../store/bytes.ts";
+import { type Bytes, type Interval, isWithin, singleKey, toBytes } from "../store/bytes.ts";
 import { versionAt, visitKeys } from "../store/keyspace.ts";
 import type { Moment, Store } from "../store/store.ts";
 import type { AnyService } from "./anyService.ts";
@@ -33,7 +33,12 @@ function rejectWrite(): never {
   throw new Error("a query cannot write: expected a command");
 }
 
-function createReadOnlyCells({ data }: Store, revisions: Moment): WritableCells {
+/** @param reads gets the keys that are read */
+export function createReadOnlyCells(
+  { data }: Store,
+  revisions: Moment,
+  reads: Interval[] | null = null,
+): WritableCells {
   let bytes = 0;
   const countBytes = (value: Bytes | null): Bytes => {
     bytes += value?.length ?? 0;
@@ -43,10 +48,12 @@ function createReadOnlyCells({ data }: Store, revisions: Moment): WritableCells 
   };
   return {
     get(key) {
+      reads?.push(singleKey(key));
       const stored = versionAt(data, key, revisions.data)?.value ?? null;
       return stored === null ? null : countBytes(stored);
     },
     page(interval, limit) {
+      reads?.push(interval);
       const page: { key: Bytes; value: Bytes }[] = [];
       visitKeys(data, interval, revisions.data, ({ key, value }) => {
         return page.push({ key, value: countBytes(value) }) < limit;

@@ -1,79 +1,101 @@
 /**
  * Reads a watched table and its changes. Events are identified by the store's revisions, so they are the same at every
  * member.
+ *
+ * A caller gets a change only if the handler would have selected the same rows for it at that revision. The handler runs
+ * only on the newest state, but its result holds for as long as the keys that it has read stay the same. If that leaves
+ * a doubt, the caller gets the whole current table, and no history.
  */
 
-import type { Bytes } from "../store/bytes.ts";
+import { type Bytes, hasPrefix, isWithin, prefixInterval } from "../store/bytes.ts";
 import { findErasure } from "../store/erasures.ts";
+import { changesAfter, hasAllChanges, isKept, visitKeys } from "../store/keyspace.ts";
+import { valueSize } from "../store/storedValues.ts";
 import type { Version } from "../store/version.ts";
-import type { AnyService, Call } from "./anyService.ts";
-import { versionsAfter } from "./changes.ts";
-import { executeQuery, type LocalStore, type QueryRequest, type QueryResponse } from "./query.ts";
-import { parseRowId, readRow } from "./tables.ts";
-import type { WatchedTable } from "./watchedTable.ts";
+import { type StoreView, versionsAfter } from "./changes.ts";
+import type { Selection } from "./watchedTable.ts";
 
-export type TableEvent =
-  | { readonly kind: "state"; readonly revision: number; readonly rows: object }
-  /** All changes of one log entry. `row` is null if it was deleted. */
-  | {
-      readonly kind: "change";
-      readonly revision: number;
-      readonly changes: readonly { readonly id: string; readonly row: unknown }[];
-    };
+/** What an earlier run of the handler has selected for the same stream. It holds up to `revision`. */
+export type EarlierSelection = Selection & { readonly revision: number };
 
-/** `upTo`: the events are complete up to this revision. */
-export type WatchBatch = { readonly events: readonly TableEvent[]; readonly upTo: number };
-
-/** How many changes of the store one batch reads, including changes to other services' keys. */
+/** How many changes of the store one call reads, including changes to other services' keys. */
 const changesPerBatch = 5_000;
+/** A stream sends about this much at a time. */
+const pieceBytes = 16_384;
 
-/**
- * @param since the last revision that the client saw; if it is null or compacted here, the whole table comes first
- * @returns a refusal's problem document if the call refuses
- * @throws EtcdError permissionDenied, userEmpty
- */
-export function watchTable(
-  definition: AnyService,
-  call: Call,
-  request: QueryRequest,
-  local: LocalStore,
-  since: number | null,
-): WatchBatch | QueryResponse {
-  const response = executeQuery(definition, call, request, local);
-  if (response.status !== 200) return response;
-  const { at } = local;
-  const { keyPrefix, field, rows } = response.value as WatchedTable;
-  const compacted = Math.max(at.compacted, findErasure(local.store, at, keyPrefix).watchFrom);
-  if (since === null || since + 1 < compacted || since > at.data) {
-    const state = { kind: "state", revision: at.data, rows: Object.fromEntries(rows) };
-    return { events: [state as TableEvent], upTo: at.data };
+export const measureRow = (version: Version): number => version.key.length + valueSize(version);
+
+/** Whether the changes after `since` still exist, and the caller may see them all. */
+export function mayContinue(
+  view: StoreView,
+  selection: Selection,
+  since: number,
+  earlier: EarlierSelection | null,
+): boolean {
+  const { store, at } = view;
+  const compacted = Math.max(at.compacted, findErasure(store, at, selection.keyPrefix).watchFrom);
+  if (since + 1 < compacted || since > at.data) return false;
+  if (earlier === null) {
+    // Only the client vouches for `since`. It may have learnt an owner's name just now, or have been another caller.
+    if (selection.isOwned || selection.readsOutsideStore) return false;
+    return countChangesOf(selection.reads, view, since) === 0;
   }
-  const events = new Map<number, { id: string; row: unknown }[]>();
-  const { versions, upTo } = versionsAfter(local, since, changesPerBatch);
-  for (const version of versions) {
-    const { modRevision, key, value } = version;
-    const id = findRowId(keyPrefix, version);
-    if (id === null) continue;
-    const row = value === null ? null : tryReadRow(field, key, value);
-    // The service did not write this value, and its schema rejects it. Send the whole current table instead.
-    if (row === undefined) return watchTable(definition, call, request, local, null);
-    events.getOrInsert(modRevision, []).push({ id, row });
-  }
-  return { events: toChangeEvents(events), upTo };
+  if (earlier.keyPrefix !== selection.keyPrefix) return false;
+  // Between two changes, the caller may have been without access.
+  return countChangesOf([...earlier.reads, ...selection.reads], view, earlier.revision) <= 1;
 }
 
-function tryReadRow(...args: Parameters<typeof readRow>): unknown {
-  try {
-    return readRow(...args);
-  } catch {
-    return undefined;
+/** Counts the revisions after `since` that change one of the keys. @returns Infinity if that is not known */
+function countChangesOf(keys: Selection["reads"], view: StoreView, since: number): number {
+  if (keys.length === 0) return 0;
+  const { versions, isNewest } = versionsAfter(view, since, changesPerBatch);
+  if (!isNewest || !hasAllChanges(view.store.data, since)) return Number.POSITIVE_INFINITY;
+  const changes = versions.filter(({ key }) => keys.some((interval) => isWithin(key, interval)));
+  return new Set(changes.map(({ modRevision }) => modRevision)).size;
+}
+
+/** @returns the next changes below the prefix, one list for each revision. They are complete up to `upTo`. */
+export function listNextChanges({ store, at }: StoreView, keyPrefix: Bytes, since: number) {
+  const byRevision = new Map<number, Version[]>();
+  let upTo = since;
+  let bytes = 0;
+  let count = 0;
+  for (const version of changesAfter(store.data, since)) {
+    const { key, modRevision } = version;
+    if (modRevision > at.data) break;
+    if (modRevision !== upTo && (bytes >= pieceBytes || count >= changesPerBatch))
+      return { byRevision, upTo };
+    upTo = modRevision;
+    count += 1;
+    if (!hasPrefix(key, keyPrefix)) continue;
+    byRevision.getOrInsert(modRevision, []).push(version);
+    bytes += measureRow(version);
   }
+  return { byRevision, upTo: at.data };
 }
 
-function findRowId(keyPrefix: Bytes, { key }: Version): string | null {
-  return key.startsWith(keyPrefix) ? parseRowId(keyPrefix, key) : null;
-}
+/** The rows below `keyPrefix` as they were at `revision`, beginning at the key `from`. */
+export type RemainingRows = {
+  readonly keyPrefix: Bytes;
+  readonly revision: number;
+  readonly from: Bytes;
+};
 
-function toChangeEvents(events: ReadonlyMap<number, { id: string; row: unknown }[]>): TableEvent[] {
-  return [...events].map(([revision, changes]) => ({ kind: "change", revision, changes }));
+/** @returns some of the rows, and the key of the next row; null if the store has dropped that revision */
+export function listNextRows(
+  { store, at }: StoreView,
+  { keyPrefix, revision, from }: RemainingRows,
+) {
+  const { data } = store;
+  const isErased = findErasure(store, at, keyPrefix).revision > revision;
+  if (!(isErased ? hasAllChanges(data, revision) : isKept(data, revision))) return null;
+  const page = { rows: [] as Version[], nextKey: null as Bytes | null };
+  let bytes = 0;
+  visitKeys(data, { ...prefixInterval(keyPrefix), from }, revision, (version) => {
+    if (bytes >= pieceBytes) page.nextKey = version.key;
+    else page.rows.push(version);
+    bytes += measureRow(version);
+    return page.nextKey === null;
+  });
+  return page;
 }

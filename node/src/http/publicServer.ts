@@ -27,6 +27,7 @@ import { createConnectionLimit } from "./load/connectionLimit.ts";
 import type { Guard } from "./load/guard.ts";
 import type { RateLimit } from "./load/rateLimit.ts";
 import { createShed } from "./load/shed.ts";
+import { createStreamLimit } from "./load/streamLimits.ts";
 import type { PageCheck } from "./message/foreignPages.ts";
 import { RequestError } from "./message/problem.ts";
 import { assignRequestId } from "./message/requestId.ts";
@@ -41,6 +42,8 @@ export type PublicPort = {
   readonly port: number;
   readonly routes: readonly string[];
   readonly connectionsMax: number;
+  /** How many of the connections may hold an open watch. The others remain for short calls. */
+  readonly streamsMax: number;
 };
 
 type PublicOptions = AppOptions &
@@ -69,12 +72,13 @@ const preflight = {
 export function servePublicRoutes(
   options: PublicOptions,
   guard: Guard,
-  { port, routes, connectionsMax }: PublicPort,
+  { port, routes, connectionsMax, streamsMax }: PublicPort,
 ): () => Promise<void> {
   const { limits, log, service } = options;
   const server = createListener(limits, () => false);
   server.maxConnections = connectionsMax;
-  serveRequests(server, { ...options, refusalHeaders: anyOrigin }, guard, routes);
+  const admitStream = createStreamLimit(streamsMax, log);
+  serveRequests(server, { ...options, admitStream, refusalHeaders: anyOrigin }, guard, routes);
   const closeWaiting = readProxyHeaders(server, options);
   const failures = trackRepeatedFailures();
   const shouldListen = tolerateFailures(() => {

@@ -30,7 +30,7 @@ import type { AppOptions } from "./routes/endpoint.ts";
 import { sealedPath } from "./routes/table.ts";
 import { createSealedApp, type InnerResponse } from "./sealedApp.ts";
 
-/** As many as the port has connections in a CVM. The last request waits for less than a second. */
+/** As many as the port has connections for short calls in a CVM. The last request waits for less than a second. */
 const waitingMax = 1_024;
 /** Each call counts as at least this large, so that the budget of bytes also limits the number of calls. */
 const callBytesMin = 16_384;

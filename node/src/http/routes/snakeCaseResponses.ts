@@ -57,11 +57,15 @@ async function addSnakeCase(original: HttpResponse | Response): Promise<HttpResp
   return isResponse ? extended : { ...original, body: extended.body };
 }
 
-/** Each chunk of a watch's stream contains only complete events. WebSocket messages are made from the same stream. */
+/** WebSocket messages are made from the same stream. */
 function createSnakeCaseTransform(): TransformStream<Uint8Array, Uint8Array> {
+  const pieces: Uint8Array[] = [];
   return new TransformStream({
     async transform(piece, controller) {
-      const lines = Buffer.from(piece).toString().split("\n");
+      pieces.push(piece);
+      // A large `state` comes in several pieces, and only the last one ends a line.
+      if (piece.at(-1) !== "\n".charCodeAt(0)) return;
+      const lines = Buffer.concat(pieces.splice(0)).toString().split("\n");
       controller.enqueue(Buffer.from(await clientWork.runSteps(addSnakeCaseToLines(lines))));
     },
   });

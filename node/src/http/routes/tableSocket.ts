@@ -58,10 +58,11 @@ export function serveTableSockets(
   }
 
   async function forwardEvents(reader: ReadableStreamDefaultReader<Uint8Array>, client: WebSocket) {
-    // Each chunk of the stream contains only complete events.
     for (let piece = await reader.read(); !piece.done; piece = await reader.read()) {
       dropLaggingClients();
-      const events = Buffer.from(piece.value).toString().split("\n\n").slice(0, -1);
+      const events = Buffer.from(piece.value)
+        .toString()
+        .split(/(?<=\n\n)/);
       await Promise.all(events.map((event) => send(client, event)));
     }
     client.close(normalClosure);
@@ -106,13 +107,13 @@ const tooManySocketsProblem = JSON.stringify({
     "too many WebSockets are open for watched tables: use another member, or server-sent events",
 });
 
-/** Resolves once the event has been written to the connection. */
-function send(client: WebSocket, event: string): Promise<unknown> {
-  const [, kind, id, data] = /^event: (\w+)\nid: (\d+)\ndata: \{(.*)$/s.exec(event) ?? [];
+/** Resolves once the text has been written to the connection. The pieces of a large `state` become fragments of one message. */
+function send(client: WebSocket, text: string): Promise<unknown> {
+  const message = text.replace(/^event: (\w+)\nid: (\d+)\ndata: \{/, '{"event":"$1","id":$2,');
   return new Promise((resolve) => {
     // The stream's heartbeat.
-    if (data === undefined) client.ping(undefined, undefined, resolve);
-    else client.send(`{"event":"${kind}","id":${id},${data}`, resolve);
+    if (text.startsWith(":")) client.ping(undefined, undefined, resolve);
+    else client.send(message.trimEnd(), { fin: text.endsWith("\n\n") }, resolve);
   });
 }
 

@@ -1,10 +1,11 @@
 /** A token becomes invalid when the password or user that it was issued for changes. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { createApp } from "../../../../node/src/http/app.ts";
 import { identify, issuePasswordlessToken } from "../../../../node/src/http/etcd/tokens.ts";
 import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
 import { secretKey } from "../../../../node/src/stateMachine/etcd/rights.ts";
 import { loneStore } from "../../../support/loneStore.ts";
+import { holdTimeouts } from "../../../support/timeouts.ts";
 import { fixture } from "../fixture.ts";
 import { base64, client, patience } from "./client.ts";
 
@@ -126,10 +127,12 @@ test("a table stream ends when its token is invalidated", async () => {
     authorization: await signIn("anna", "of anna"),
     accept: "text/event-stream",
   };
+  holdTimeouts();
   const { body } = await createApp(fixture({ store })).request("/flags", { headers });
   const stream = body?.getReader() ?? expect.fail("there is no stream");
   expect(Buffer.from((await stream.read()).value ?? []).toString()).toContain("event: state");
   await manage("UserChangePassword", { name: "anna", password: "another" });
+  vi.advanceTimersByTime(10_000);
   expect(await stream.read()).toMatchObject({ done: true });
 });
 

@@ -1,5 +1,5 @@
 /** What the server provides to every service, shown by one with parameters in its paths. */
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { tableSteps } from "../../../../node/src/framework/query.ts";
 import { service, table, value, z } from "../../../../node/src/framework/service.ts";
 import { createApp } from "../../../../node/src/http/app.ts";
@@ -243,18 +243,6 @@ test("a table stream tells nginx not to buffer it", async () => {
   const { headers, body } = await createApp(fixture()).request("/flags", request);
   await body?.cancel();
   expect(headers.get("x-accel-buffering")).toBe("no");
-});
-
-test("a stream ends instead of sending a heartbeat once its member is unhealthy", async () => {
-  const timeout = vi.spyOn(AbortSignal, "timeout").mockImplementation(() => AbortSignal.abort());
-  onTestFinished(() => timeout.mockRestore());
-  const health = vi.fn<NodeApi["health"]>();
-  health.mockReturnValueOnce({ ok: true }).mockReturnValue({ ok: false, reason: "cut off" });
-  const app = createApp(fixture({ health }));
-  const { body } = await app.request("/flags", { headers: { accept: "text/event-stream" } });
-  const pieces: string[] = [];
-  for await (const piece of body ?? []) if (pieces.push(Buffer.from(piece).toString()) > 2) break;
-  expect(pieces).toEqual([expect.stringMatching(/^event: state/), ": alive\n\n"]);
 });
 
 test("a query that throws fails with a definite outcome, so clients do not retry it", async () => {

@@ -51,6 +51,18 @@ test("a WebSocket client gets the table and then its changes, and its stream is 
   await expect.poll(() => streams.size).toBe(0);
 });
 
+test("a state of many pieces is one message", async () => {
+  const { app, open } = await serve();
+  const body = JSON.stringify({ on: true });
+  for (let nth = 0; nth < 300; nth += 1)
+    await app.request(`/flags/${"a".repeat(50)}${nth}`, { method: "PUT", body });
+  const client = open();
+  const [message] = await once(client, "message");
+  client.terminate();
+  expect(message.length).toBeGreaterThan(20_000);
+  expect(Object.keys(JSON.parse(String(message)).rows)).toHaveLength(300);
+});
+
 test("a WebSocket needs the route's permission", async () => {
   const { open, streams } = await serve(loneStore({ rootPassword: "its hash" }));
   const [error] = await once(open(), "error");

@@ -269,17 +269,28 @@ test("the gateway's network must name each client, and gains no right by that", 
   expect(await sendRaw(node, "GET /status HTTP/1.0\r\n\r\n")).toBe("");
 });
 
-test("callers who fill the public port do not lock out the client port", async () => {
+test("watches have their own limit on the public port, and leave room for calls on both ports", async () => {
+  const limits = { ...httpLimits, connectionsMax: 32, publicStreamsMax: 12 };
   const startHttp: Adapters["startHttp"] = (options) =>
-    realAdapters.startHttp({ ...options, limits: { ...httpLimits, connectionsMax: 16 } });
-  const { node, url } = await servePublic({}, { startHttp });
+    realAdapters.startHttp({ ...options, limits });
+  const { node, url, request } = await servePublic({}, { startHttp });
   const stop = new AbortController();
   onTestFinished(() => stop.abort());
   const watch = () =>
     fetch(`${url}/items`, { headers: { accept: "text/event-stream" }, signal: stop.signal });
-  const streams = await Promise.allSettled(Array.from({ length: 32 }, watch));
-  const openCount = streams.filter(({ status }) => status === "fulfilled").length;
-  expect(openCount).toSatisfy((count) => count > 0 && count <= 4);
+  const streams = await Promise.all(Array.from({ length: 12 }, watch));
+  expect(new Set(streams.map(({ status }) => status))).toEqual(new Set([200]));
+  expect(await (await watch()).json()).toMatchObject({ status: 503, code: "overloaded" });
+  expect(JSON.stringify(node.lines)).toContain("a watch was refused");
+  expect((await request("POST /increment")).status).toBe(200);
+  await streams[0]?.body?.cancel();
+  await until(async () => expect((await watch()).status).toBe(200));
+
+  const flood = Array.from({ length: 64 }, () => connect(Number(new URL(url).port), "127.0.0.1"));
+  onTestFinished(() => {
+    for (const socket of flood) socket.destroy();
+  });
+  await Promise.any(flood.map((socket) => once(socket.resume(), "close")));
   expect((await node.request("POST /increment")).status).toBe(200);
 });
 

@@ -273,3 +273,18 @@ test("a response whose source fails does not end as if it were whole", async () 
     callSealed(url, "GET /streams/failing").then((inner) => inner.text()),
   ).rejects.toThrow();
 });
+
+test("sealed and plain watches share the port's limit, and calls go on beyond it", async () => {
+  const startHttp: Adapters["startHttp"] = (options) =>
+    realAdapters.startHttp({ ...options, limits: { ...httpLimits, publicStreamsMax: 2 } });
+  const { url, read } = await serveSealed({ PUBLIC_ROUTES: "GET /wares" }, { startHttp });
+  const streams = [
+    await fetch(`${url}/wares`, asStream),
+    await callSealed(url, "GET /wares", asStream),
+  ];
+  expect(streams.map(({ status }) => status)).toEqual([200, 200]);
+  expect(await read("GET /wares", asStream)).toMatchObject({ status: 503, code: "overloaded" });
+  expect(await read("POST /wares")).toMatchObject({ count: 1 });
+  await streams[1]?.body?.cancel();
+  await until(async () => expect((await fetch(`${url}/wares`, asStream)).status).toBe(200));
+});

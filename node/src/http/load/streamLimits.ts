@@ -1,0 +1,55 @@
+/** Keeps the open watches of services from taking the connections and the time that short calls need. */
+import { overloaded } from "../../runtime/calls/calls.ts";
+import { trackRepeatedFailures } from "../../runtime/lib/repeatedFailures.ts";
+import type { Log } from "../../runtime/ports.ts";
+
+/** @returns a function to call once, when the stream has ended @throws CallError overloaded */
+export type AdmitStream = () => () => void;
+
+export function createStreamLimit(streamsMax: number, log: Log): AdmitStream {
+  const failures = trackRepeatedFailures();
+  let openCount = 0;
+  return () => {
+    if (openCount >= streamsMax) {
+      log[failures.chooseLevel("full")](
+        { streamsMax },
+        "a watch was refused, because the public port holds all that it can; add members to serve more pages",
+      );
+      throw overloaded(`${streamsMax} watches are already open at this member`);
+    }
+    openCount += 1;
+    return () => {
+      openCount -= 1;
+    };
+  };
+}
+
+export type TakeTurn = <Result>(work: () => Promise<Result>) => Promise<Result>;
+
+/** Sending an event takes about 0.1 ms. */
+const streamsPerTurn = 64;
+
+/**
+ * Lets only a few streams work in each turn of the event loop. Otherwise one change would queue thousands of them ahead of
+ * every call, and their writes to sockets would delay the heartbeats.
+ */
+export function createTurns(): TakeTurn {
+  const waiting: (() => void)[] = [];
+  let runningCount = 0;
+
+  function startNext(): void {
+    const start = waiting.shift();
+    if (start === undefined) runningCount -= 1;
+    else start();
+  }
+
+  return async (work) => {
+    if (runningCount < streamsPerTurn) runningCount += 1;
+    else await new Promise<void>((resolve) => waiting.push(resolve));
+    try {
+      return await work();
+    } finally {
+      setImmediate(startNext);
+    }
+  };
+}
