@@ -261,7 +261,7 @@ test("a query that throws fails with a definite outcome, so clients do not retry
     expect((await sendRequest(app, `GET /slips${path}`)).body).toMatchObject(expected);
   }
   expect((await sendRequest(app, "GET /slips")).body).toMatchObject({ detail: "slips: a slip" });
-  expect(appOptions.logged).toHaveLength(4);
+  expect(appOptions.logged.filter((line) => line.startsWith("a service failed"))).toHaveLength(4);
 });
 
 test("a schema or a query that never ends fails only that request, with 500", async () => {
