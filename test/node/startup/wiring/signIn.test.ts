@@ -9,7 +9,7 @@ import { callSealed } from "../../../support/sealedCalls.ts";
 import { createVisitor, site } from "../../../support/sessions.ts";
 import { controlAnchors } from "./anchors.ts";
 import { toPut } from "./request.ts";
-import { createTestBed, type TestNode, until, useSimulator, type Variables } from "./testBed.ts";
+import { createTestBed, startOwnSimulator, type TestNode, until, useSimulator, type Variables } from "./testBed.ts";
 
 const simulator = await useSimulator();
 const SERVICES = join(import.meta.dirname, "../../../support/services/diary.ts");
@@ -18,8 +18,8 @@ const [alice, bob] = [createVisitor("alice"), createVisitor("bob")];
 const refused = { status: 401, body: { code: "session.invalid" } };
 const routes = ["POST /days", "GET /days", "GET /me", "GET /me/raw"];
 
-async function serve(count: number, given: Variables = {}, adapters: Partial<Adapters> = {}) {
-  const bed = createTestBed(simulator, count);
+async function serve(count: number, given: Variables = {}, adapters: Partial<Adapters> = {}, agents = simulator) {
+  const bed = createTestBed(agents, count);
   const { openChain } = controlAnchors(bed);
   const nodes: TestNode[] = [];
   for (let instance = 0; instance < count; instance += 1) {
@@ -191,6 +191,17 @@ test("a queued call keeps its caller at the next leader, and its key works at an
     expect((await call(member, "POST /days", bobs, key)).body.caller).toBe(bob.address);
   }
   expect((await call(second, "GET /days", alices)).body).toEqual(rows);
+});
+
+test("a session is valid at new members under another KMS root, but not under another contract", async () => {
+  const { node } = await serve(1);
+  const session = await signIn(node, alice);
+  await node.stop();
+  const rotated = await serve(1, {}, {}, await startOwnSimulator({ args: ["--root-epoch", "1"] }));
+  expect((await call(rotated.node, "GET /me", session)).body).toBe(alice.address);
+  await rotated.node.stop();
+  const moved = await serve(1, { CONTRACT_ADDRESS: `0x${"c1".repeat(20)}` });
+  expect(await call(moved.node, "GET /me", session)).toMatchObject(refused);
 });
 
 test("new addresses fill only the anonymous share, and users of the store go on", async () => {
