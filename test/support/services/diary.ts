@@ -22,6 +22,11 @@ export const diary = service("diary", { days: table(z.string(), { private: true 
     await requirePermission();
     return new Response("for users of the store");
   })
+  // An oblivious request takes this way.
+  .raw("GET /me/served", { signedIn }, ({ request }, { serve, endpoint }) => {
+    const headers = { authorization: request.headers.get("x-session") ?? "" };
+    return serve(new Request(`${endpoint}/me`, { headers }));
+  })
   .raw("GET /me/ticks", { signedIn }, async () => {
     const body = new ReadableStream({
       async pull(controller) {

@@ -9,7 +9,14 @@ import { callSealed } from "../../../support/sealedCalls.ts";
 import { createVisitor, site } from "../../../support/sessions.ts";
 import { controlAnchors } from "./anchors.ts";
 import { toPut } from "./request.ts";
-import { createTestBed, startOwnSimulator, type TestNode, until, useSimulator, type Variables } from "./testBed.ts";
+import {
+  createTestBed,
+  startOwnSimulator,
+  type TestNode,
+  until,
+  useSimulator,
+  type Variables,
+} from "./testBed.ts";
 
 const simulator = await useSimulator();
 const SERVICES = join(import.meta.dirname, "../../../support/services/diary.ts");
@@ -18,7 +25,12 @@ const [alice, bob] = [createVisitor("alice"), createVisitor("bob")];
 const refused = { status: 401, body: { code: "session.invalid" } };
 const routes = ["POST /days", "GET /days", "GET /me", "GET /me/raw"];
 
-async function serve(count: number, given: Variables = {}, adapters: Partial<Adapters> = {}, agents = simulator) {
+async function serve(
+  count: number,
+  given: Variables = {},
+  adapters: Partial<Adapters> = {},
+  agents = simulator,
+) {
   const bed = createTestBed(agents, count);
   const { openChain } = controlAnchors(bed);
   const nodes: TestNode[] = [];
@@ -100,6 +112,9 @@ test.each([
       expect(unsealed.status).toBe(401);
     }
     expect((await fetch(`http://127.0.0.1:${node.config.publicPort}/me`)).status).toBe(404);
+    expect((await call(node, "GET /me/served", session, { "x-session": session })).status).toBe(
+      401,
+    );
     const socket = new WebSocket(`${node.config.endpoint.replace("http", "ws")}/days`);
     const events: unknown[] = [];
     socket.onmessage = ({ data }) => events.push(data);
