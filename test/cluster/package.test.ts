@@ -24,6 +24,7 @@ const program = `
 import { createClient } from "dstack-cluster/client";
 import { verifyReceipt } from "dstack-cluster/client/verify";
 import { type ChainEvent, onChain, onEvents } from "dstack-cluster/events";
+import { openCluster } from "dstack-cluster/page";
 import { service, z } from "dstack-cluster/service";
 import type { flags } from "dstack-cluster/services/flags";
 import { authenticateCall, nonces, signatureFields } from "dstack-cluster/signed";
@@ -40,6 +41,10 @@ const client = createClient({ members: [process.argv[2] ?? "http://127.0.0.1:1"]
 const typed: number = (await client.service<typeof toggles>().call("PUT /toggles/:name", dark)).version;
 const builtIn: boolean = (await client.service<typeof flags>().call("PUT /flags/:name", dark)).on;
 const untyped: unknown = await client.service().call("GET /toggles");
+export async function callFromPage(rpc: string, contract: string): Promise<number> {
+  const cluster = await openCluster({ chainId: 8453, contract, rpc });
+  return (await cluster.service<typeof toggles>().call("PUT /toggles/:name", dark)).version;
+}
 console.log(JSON.stringify({ percent, typed, builtIn, untyped, verify: typeof verifyReceipt }));
 `;
 

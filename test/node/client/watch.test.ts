@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { createClient } from "../../../node/client/index.ts";
+import type { WatchOptions } from "../../../node/client/watch.ts";
 import type { flags } from "../../../node/src/services/flags/index.ts";
 import { a, b, problem, stubMembers } from "./members.ts";
 
@@ -28,10 +29,10 @@ function streamResponse(text: string, { ends = true } = {}): () => Response {
   return () => new Response(body, { headers: { "content-type": "text/event-stream" } });
 }
 
-function startWatch(responders: Parameters<typeof stubMembers>[0]) {
+function startWatch(responders: Parameters<typeof stubMembers>[0], options: WatchOptions = {}) {
   const cluster = stubMembers(responders);
   const client = createClient({ members: Object.keys(responders), fetch: cluster.fetch });
-  const changes = client.service<typeof flags>().watch("GET /flags");
+  const changes = client.service<typeof flags>().watch("GET /flags", options);
   const next = async () => {
     const { value } = await changes.next();
     return value && { ...value, rows: Object.fromEntries(value.rows) };
@@ -116,4 +117,44 @@ test("a permission error ends a watch", async () => {
   const { next } = startWatch({ [a]: [streamResponse(stateEvent(5, {}))], [b]: [denied] });
   await next();
   await expect(next()).rejects.toMatchObject({ code: "command.denied" });
+});
+
+/** What a browser gets in place of the status 503. */
+function refusedStream(): Response {
+  const headers = { "content-type": "text/event-stream", "x-refused-status": "503" };
+  return new Response("retry: 1000\n", { headers });
+}
+
+test("a refusal in the form of a stream causes failover, backoff and finally a timeout", async () => {
+  const { next, asked } = startWatch({ [a]: [refusedStream], [b]: [refusedStream] });
+  const failure = next().catch((error: unknown) => error);
+  await vi.advanceTimersByTimeAsync(30_000);
+  expect(await failure).toMatchObject({ message: expect.stringContaining("the status 503") });
+  expect(asked.slice(0, 2).map(({ member }) => member)).toEqual([a, b]);
+  expect(asked.length).toBeLessThan(50);
+});
+
+test("a watch reports an outage and its end, but not a quick move to another member", async () => {
+  let isDown = true;
+  const later = streamResponse(stateEvent(7, { light }), { ends: false });
+  const onReconnecting = vi.fn();
+  const { next, changes } = startWatch(
+    {
+      [a]: [streamResponse(stateEvent(5, { dark })), refusedStream],
+      [b]: [streamResponse(stateEvent(6, {})), () => (isDown ? refusedStream() : later())],
+    },
+    { onReconnecting },
+  );
+  await next();
+  await next();
+  const following = next();
+  await vi.advanceTimersByTimeAsync(2_999);
+  expect(onReconnecting.mock.calls).toEqual([]);
+  await vi.advanceTimersByTimeAsync(10_000);
+  expect(onReconnecting.mock.calls).toEqual([[true]]);
+  isDown = false;
+  await vi.advanceTimersByTimeAsync(5_000);
+  expect(await following).toMatchObject({ revision: 7 });
+  expect(onReconnecting.mock.calls).toEqual([[true], [false]]);
+  await changes.return();
 });
