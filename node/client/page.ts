@@ -41,7 +41,7 @@ export async function openCluster(options: RosterOptions): Promise<PageCluster> 
   if (globalThis.crypto?.subtle === undefined)
     throw new TypeError("expected a page served over TLS or from localhost, which can encrypt");
   const readRoster = createRosterReader(options);
-  const urls = (await waitForRoster(readRoster)).members.map(({ url }) => url);
+  const urls = (await waitForRoster(readRoster)).map(({ url }) => url);
   const members = createMembers(urls, () => performance.now(), {
     configuredOnly: true,
     randomStart: true,

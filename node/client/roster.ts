@@ -21,17 +21,13 @@ export type RosterOptions = {
   readonly memberUrls?: Readonly<Record<string, string>>;
 };
 
-export type Roster = {
-  /** At least one. Wallets are in lower case. */
-  readonly members: readonly { readonly wallet: string; readonly url: string }[];
-  /** The chain's time, for devices with a wrong clock. */
-  chainTimeMs(): number;
-};
+/** At least one member. Wallets are in lower case. */
+type Roster = readonly { readonly wallet: string; readonly url: string }[];
 
 /** Reads the contract first if the roster is older than `ageMsMax`. Rejects if no member may be called. */
 export type ReadRoster = (ageMsMax?: number) => Promise<Roster>;
 
-type Reading = Roster & { readonly readMs: number };
+type Reading = { readonly roster: Roster; readonly readMs: number };
 
 const refreshMs = 60_000;
 /** How long after a reading the page still calls its members, while the endpoints fail. */
@@ -69,12 +65,10 @@ export function createRosterReader(options: RosterOptions): ReadRoster {
   async function read(): Promise<void> {
     const readMs = Date.now();
     try {
-      const views = await Promise.all(endpoints.map((readEndpoint) => readEndpoint()));
+      const lists = await Promise.all(endpoints.map((readEndpoint) => readEndpoint()));
       // A valid list ends the grace of the previous one, even if no member can be taken from it.
       reading = null;
-      const blockMs = Math.min(...views.map((view) => view.blockMs));
-      const chainTimeMs = () => blockMs + Date.now() - readMs;
-      reading = { members: selectMembers(views, urls), chainTimeMs, readMs };
+      reading = { roster: selectMembers(lists, urls), readMs };
       failure = null;
     } catch (error) {
       failure = { error, atMs: Date.now() };
@@ -82,16 +76,16 @@ export function createRosterReader(options: RosterOptions): ReadRoster {
     running = null;
   }
 
-  const findReading = (ageMsMax: number) =>
-    reading !== null && isWithin(reading.readMs, ageMsMax) ? reading : null;
+  const findRoster = (ageMsMax: number) =>
+    reading !== null && isWithin(reading.readMs, ageMsMax) ? reading.roster : null;
 
   return async (ageMsMax = refreshMs) => {
-    const recent = findReading(ageMsMax);
+    const recent = findRoster(ageMsMax);
     if (recent !== null) return recent;
     if (failure === null || !isWithin(failure.atMs, retryMs)) running ??= read();
     // During the grace, calls do not wait for endpoints that have already failed.
-    if (failure === null || findReading(graceMs) === null) await running;
-    const roster = findReading(graceMs);
+    if (failure === null || findRoster(graceMs) === null) await running;
+    const roster = findRoster(graceMs);
     if (roster !== null) return roster;
     throw failure?.error ?? new Error("the device slept while it read the contract");
   };
@@ -115,16 +109,15 @@ function isWithin(sinceMs: number, ageMsMax: number): boolean {
   return sinceMs <= Date.now() && Date.now() - sinceMs < ageMsMax;
 }
 
-type View = Awaited<ReturnType<ReturnType<typeof createEndpointReader>>>;
+/** The members that serve, according to one endpoint. */
+type List = readonly { readonly wallet: string; readonly endpoint: string }[];
 
-function selectMembers(views: readonly View[], urls: ReadonlyMap<string, string>) {
-  const agreed = views
-    .map(({ serving }) => serving)
-    .reduce((some, others) =>
-      some.filter((one) =>
-        others.some(({ wallet, endpoint }) => wallet === one.wallet && endpoint === one.endpoint),
-      ),
-    );
+function selectMembers(lists: readonly List[], urls: ReadonlyMap<string, string>): Roster {
+  const agreed = lists.reduce((some, others) =>
+    some.filter((one) =>
+      others.some(({ wallet, endpoint }) => wallet === one.wallet && endpoint === one.endpoint),
+    ),
+  );
   const members = agreed.flatMap(({ wallet, endpoint }) => {
     const url = urls.get(endpoint) ?? findPublicUrl(endpoint);
     return url === null ? [] : [{ wallet: wallet.toLowerCase(), url }];
@@ -134,7 +127,7 @@ function selectMembers(views: readonly View[], urls: ReadonlyMap<string, string>
     const names = agreed.map(({ endpoint }) => JSON.stringify(endpoint)).join(", ");
     throw new OptionError(`memberUrls: expected a URL for a member outside dstack: ${names}`);
   }
-  if (views.some(({ serving }) => serving.length > 0))
+  if (lists.some((list) => list.length > 0))
     throw new Error("rpc: the endpoints agree on no member");
   throw new Error("the contract lists no member that serves");
 }
@@ -152,7 +145,7 @@ function createEndpointReader(url: string, { chainId, contract }: RosterOptions)
   /** The device's time at the last reading that was followed by a newer block. */
   let advancedMs = Number.NEGATIVE_INFINITY;
 
-  return async () => {
+  return async (): Promise<List> => {
     const data = AbiFunction.encodeData(clusterFunction);
     const [actualId, block, result] = await Promise.all([
       callRpc(url, "eth_chainId", []),
@@ -173,8 +166,7 @@ function createEndpointReader(url: string, { chainId, contract }: RosterOptions)
       throw new Error(`rpc: ${host} has no block after ${new Date(blockMs).toISOString()}`);
     const { mandate, members } = AbiFunction.decodeResult(clusterFunction, result as Hex);
     // Before the first mandate, as after a recovery, no member has checked the others.
-    const serving = members.filter((one) => mandate > 0n && !one.revoked && !one.departing);
-    return { blockMs, serving };
+    return members.filter((one) => mandate > 0n && !one.revoked && !one.departing);
   };
 }
 

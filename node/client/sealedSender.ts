@@ -39,8 +39,8 @@ export function createSealedSender(
 
   async function requireListed(url: string, wallet?: string): Promise<void> {
     const roster = await readRoster(hasFailed ? refreshAfterFailureMs : undefined);
-    members.replace(roster.members.map((member) => member.url));
-    const listed = roster.members.filter((member) => member.url === url);
+    members.replace(roster.map((member) => member.url));
+    const listed = roster.filter((member) => member.url === url);
     if (listed.length === 0) throw new Error("the contract no longer lists this member");
     if (wallet !== undefined && !listed.some((member) => member.wallet === wallet))
       throw new Error("the key is not signed by a member that the contract lists under this URL");

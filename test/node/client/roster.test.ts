@@ -28,14 +28,14 @@ function createMember(digit: string) {
 async function start(members: readonly Listed[], options: Partial<RosterOptions> = {}) {
   const rpc = await startRpcEndpoint(members);
   const read = createRosterReader({ chainId: 1, contract, rpc: rpc.url, ...options });
-  return { rpc, read, listUrls: async () => (await read()).members.map(({ url }) => url) };
+  return { rpc, read, listUrls: async () => (await read()).map(({ url }) => url) };
 }
 
 test("a member's URL follows from its endpoint, unless memberUrls has one", async () => {
   const withPort = { ...b, endpoint: `${b.endpoint}:9204` };
   const memberUrls = { [c.endpoint]: "http://127.0.0.1:1/members/c/" };
   const { read } = await start([a, withPort, c], { memberUrls });
-  expect((await read()).members).toEqual([
+  expect(await read()).toEqual([
     { wallet: a.wallet, url: a.url },
     { wallet: b.wallet, url: `${b.url}:9204` },
     { wallet: c.wallet, url: "http://127.0.0.1:1/members/c" },
@@ -87,7 +87,7 @@ test("with several endpoints, only the members that all of them list are called"
   const [ahead, behind] = [await startRpcEndpoint([b, c]), await startRpcEndpoint([a, b])];
   behind.blockMs = () => Date.now() - 24_000;
   const read = createRosterReader({ chainId: 1, contract, rpc: [ahead.url, behind.url] });
-  expect((await read()).members).toEqual([{ wallet: b.wallet, url: b.url }]);
+  expect(await read()).toEqual([{ wallet: b.wallet, url: b.url }]);
   ahead.members = [
     { ...a, endpoint: c.endpoint },
     { ...b, wallet: c.wallet },
@@ -133,18 +133,13 @@ test("an endpoint that hangs delays only the first call of the grace", async () 
   await expect(late).rejects.toThrow("timed out");
 });
 
-test.each([dayMs, -dayMs])(
-  "a device that is %i ms off waits for a new block, and then has the chain's time",
-  async (offsetMs) => {
-    const { rpc, read } = await start([a]);
-    rpc.blockMs = () => Date.now() - offsetMs;
-    await expect(read()).rejects.toThrow("has no block after");
-    skip(2_000);
-    const roster = await read();
-    skip(5_000);
-    expect(roster.chainTimeMs()).toBe(Date.now() - offsetMs);
-  },
-);
+test.each([dayMs, -dayMs])("a device that is %i ms off waits for a new block", async (offsetMs) => {
+  const { rpc, read, listUrls } = await start([a]);
+  rpc.blockMs = () => Date.now() - offsetMs;
+  await expect(read()).rejects.toThrow("has no block after");
+  skip(2_000);
+  expect(await listUrls()).toEqual([a.url]);
+});
 
 test("an endpoint that got stuck while the device slept is stale", async () => {
   const { rpc, read } = await start([a]);

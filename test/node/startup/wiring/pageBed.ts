@@ -17,6 +17,7 @@ const defaults = {
   SERVICES: join(import.meta.dirname, "../../../support/services/board.ts"),
   SITES: "http://localhost:3000",
   ROOT_PASSWORD: "none",
+  ANCHOR_EVERY_MS: "2592000000",
 };
 
 export async function startPageBed(simulator: Simulator, size: number, variables: Variables = {}) {

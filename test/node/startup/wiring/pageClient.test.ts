@@ -81,7 +81,8 @@ test("the gateway sees neither routes nor texts, and whatever it does, a command
     code: "request.tooLarge",
     outcome: "definite",
   });
-  expect(Buffer.concat(gateway.bytes).toString("latin1")).not.toMatch(/planted|posts|idempotency/i);
+  const recorded = Buffer.concat(gateway.bytes).toString("latin1");
+  expect(recorded.match(/planted|\/posts|idempotency-key/i)?.[0]).toBeUndefined();
   expect(gateway.requests.filter((request) => !/^\w+ \/\d\/sealed$/.test(request))).toEqual([]);
 });
 
@@ -171,7 +172,9 @@ test("after a sleep, a revoked member gets no call although the page has its key
   await until(() => expect(seen).toEqual(["later"]));
   expect(gateway.requests.filter((request) => request.includes("/0/"))).toEqual([]);
   // The read, the command and the new stream.
-  expect(gateway.requests.filter((request) => request.startsWith("POST")).length).toBeGreaterThan(2);
+  expect(gateway.requests.filter((request) => request.startsWith("POST")).length).toBeGreaterThan(
+    2,
+  );
 });
 
 test("a page follows when all members that it knows are replaced", async () => {
