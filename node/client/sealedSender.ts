@@ -99,7 +99,7 @@ async function fetchKey(options: RosterOptions, url: string, outer: AbortSignal)
   const response = await fetch(`${url}/sealed`, { ...outerInit, signal });
   if (!response.ok)
     throw new Error(
-      `expected a key, as from a member with SITES, got the status ${response.status}`,
+      `expected a key, got the status ${response.status}; does SITES list this site?`,
     );
   const { member, config, signature } = (await response.json()) as SealedKey;
   const contract = options.contract.toLowerCase();
