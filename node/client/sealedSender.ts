@@ -14,7 +14,7 @@ import { type KeyConfig, readKeyConfig, sealedBytesMax } from "../src/sealed/enc
 import { keyStatementText, type SealedKey, sealedKeyPurpose } from "../src/sealed/keyStatement.ts";
 import { describeError, RelayError } from "./errors.ts";
 import type { Members } from "./members.ts";
-import { parseRetryAfterMs, tooLargeResponse } from "./problem.ts";
+import { parseRetryAfterMs, readProblem, tooLargeResponse } from "./problem.ts";
 import type { Send } from "./retries.ts";
 import type { ReadRoster, RosterOptions } from "./roster.ts";
 import { takeStreamSlot } from "./streamSlots.ts";
@@ -97,10 +97,10 @@ export function createSealedSender(
 async function fetchKey(options: RosterOptions, url: string, outer: AbortSignal): Promise<Key> {
   const signal = AbortSignal.any([outer, AbortSignal.timeout(keyTimeoutMs)]);
   const response = await fetch(`${url}/sealed`, { ...outerInit, signal });
-  if (!response.ok)
-    throw new Error(
-      `expected a key, got the status ${response.status}; does SITES list this site?`,
-    );
+  if (!response.ok) {
+    const { status, title, detail = title } = await readProblem(response);
+    throw new Error(`expected a key, got the status ${status}: ${detail}`);
+  }
   const { member, config, signature } = (await response.json()) as SealedKey;
   const contract = options.contract.toLowerCase();
   const text = keyStatementText({ chainId: options.chainId, contract, member, config });

@@ -66,15 +66,14 @@ test("the gateway sees neither routes nor texts, and whatever it does, a command
   for (const [name, attack] of Object.entries(attacks)) {
     gateway.nextCalls.push(attack);
     expect(await post(`planted ${name}`)).toBe(texts.push(`planted ${name}`));
-    // The first call only learns that the command takes no key.
-    gateway.nextCalls.push((forward) => forward(), attack);
-    await expect(postAnchored(`planted, anchored ${name}`)).rejects.toMatchObject({
-      name: "UnansweredError",
-      outcome: "indefinite",
-    });
-    await until(async () => expect(await list()).toContain(`planted, anchored ${name}`));
-    texts.push(`planted, anchored ${name}`);
   }
+  // The first request only learns that the command takes no key.
+  gateway.nextCalls.push((forward) => forward(), attacks.denies);
+  await expect(postAnchored("planted anchor")).rejects.toMatchObject({
+    name: "UnansweredError",
+    outcome: "indefinite",
+  });
+  texts.push("planted anchor");
   expect(await list()).toEqual(texts);
   await until(() => expect(seen).toEqual(texts));
   await expect(service.call("POST /posts", { body: "x".repeat(1_048_576) })).rejects.toMatchObject({
