@@ -1,5 +1,6 @@
 /** Whole nodes serve `signedIn` routes only to sealed calls with a session. */
 import { join } from "node:path";
+import { serialize } from "node:v8";
 import { expect, test } from "vitest";
 import { hashPassword } from "../../../../node/src/http/etcd/passwords.ts";
 import { type SessionStart, sessionMs } from "../../../../node/src/sealed/session.ts";
@@ -174,12 +175,14 @@ test("a session that expires under an idle watch ends it, although the host sets
 test("a queued call keeps its caller at the next leader, and its key works at another member", async () => {
   let isLeaderDeaf = false;
   let openedCount = 0;
+  const holders = new Set<unknown>();
   // The first leader replicates the call, and never learns that it is committed.
   const openPeers: Adapters["openPeers"] = ({ events, ...options }) => {
     openedCount += 1;
     const isLeader = openedCount === 1;
     const message: typeof events.message = (...args) => {
       if (!isLeader || !isLeaderDeaf) events.message(...args);
+      if (isLeaderDeaf && serialize(args[1]).includes("POST /days")) holders.add(events);
     };
     return realAdapters.openPeers({ ...options, events: { ...events, message } });
   };
@@ -187,19 +190,21 @@ test("a queued call keeps its caller at the next leader, and its key works at an
   const [, second = expect.unreachable(), third = expect.unreachable()] = nodes;
   const [alices, bobs] = [await signIn(second, alice), await signIn(second, bob)];
   const key = { "idempotency-key": "first" };
-  const lastIndex = (await node.status()).lastIndex ?? 0;
+  const { mandate } = bed.chain.ledger();
   isLeaderDeaf = true;
   void call(node, "POST /days", alices, key).catch(() => undefined);
-  for (const { status } of [second, third])
-    await until(async () => expect((await status()).lastIndex).toBeGreaterThan(lastIndex));
-  bed.setClockSpeed(10);
+  await until(() => expect(holders.size).toBe(2));
   await node.stop();
+  await until(() => {
+    bed.stepClock(1_000);
+    expect(bed.chain.ledger().mandate).toBeGreaterThan(mandate);
+  }, 60);
+  bed.setClockSpeed(1);
   const rows = await until(async () => {
     const { status, body } = await call(third, "GET /days", alices);
     expect([status, Object.keys(body).length]).toEqual([200, 1]);
     return body;
   });
-  bed.setClockSpeed(1);
   for (const member of [second, third]) {
     const { body } = await call(member, "POST /days", alices, key);
     expect(body).toEqual({ caller: alice.address, logIndex: Number(Object.keys(rows)[0]) });
