@@ -1,11 +1,16 @@
 /** A real cluster at five times its capacity: it refuses calls, counts correctly, and keeps its leader. */
 
+import { once } from "node:events";
+import { Agent, type IncomingMessage, request } from "node:http";
+import { setTimeout as pause } from "node:timers/promises";
 import { expect, test } from "vitest";
+import { publicOffset } from "../../scripts/clusterAccess/ports.ts";
 import { closedLoop, openLoop, probe } from "../../scripts/lab/bench/load/workers.ts";
 import { readProcessUsage } from "../../scripts/lib/usage.ts";
 import type { ClusterNode } from "../../scripts/local/clusterType.ts";
 import { type Counter, getJson, type Status } from "../support/clients.ts";
-import { useCluster } from "../support/cluster.ts";
+import { leaderPosition, useCluster } from "../support/cluster.ts";
+import { callSealed, fetchSealedKey, sealRoute } from "../support/sealedCalls.ts";
 
 /** Memory per node: for code, about 25,000 log entries, and full queues. */
 const rssMiBMax = 512;
@@ -15,9 +20,16 @@ const writesAllowedMax = 1_024;
 const seconds = 6;
 const times = 5;
 const sampleIntervalMs = 250;
+const batchCalls = 4_000;
 
 // On a busy machine a node may not run for a second. Load alone must never cause this.
-const cluster = useCluster({ nodeEnvironment: { SUSPECT_AFTER_MS: "3000" } });
+const cluster = useCluster({
+  nodeEnvironment: {
+    SUSPECT_AFTER_MS: "3000",
+    SITES: "https://page.example",
+    PUBLIC_ROUTES: "GET /counter,POST /increment",
+  },
+});
 const urls = () => cluster.nodes.map(({ url }) => url);
 const writes = () =>
   urls().map((url) => ({ url: `${url}/increment`, method: "POST" as const, body: null }));
@@ -60,6 +72,65 @@ test("the cluster serves normally after an overload", async () => {
   expect(after.perSecond).toBeGreaterThan(0);
   expect(after.failed).toBe(0);
 });
+
+const { SEALED_FLOOD_CALLS = "2000" } = process.env;
+const sealedCalls = Number(SEALED_FLOOD_CALLS);
+
+test("a flood of sealed calls and of garbage at the leader causes no election, and a page goes on", {
+  timeout: 240_000 + 20 * sealedCalls,
+}, async () => {
+  const leader = cluster.nodes[await leaderPosition(cluster)] as ClusterNode;
+  const url = `http://127.0.0.1:${Number(new URL(leader.url).port) + publicOffset}`;
+  await expect.poll(() => fetchSealedKey(url)).toBeDefined();
+  const [before, termBefore] = [await counter(), await term()];
+  const watching = watch();
+  const readCpuMs = () => 1_000 * (readProcessUsage(leader)?.cpuSeconds ?? 0);
+  const cpuBeforeMs = readCpuMs();
+  let isFlooding = true;
+  const flood = floodSealed(url, sealedCalls).finally(() => {
+    isFlooding = false;
+  });
+  const pageStatuses = [];
+  while (isFlooding) {
+    const response = await callSealed(url, "POST /increment");
+    await response.arrayBuffer();
+    pageStatuses.push(response.status);
+    await pause(50);
+  }
+  const [statuses, peak] = [await flood, await watching.stop()];
+  const cpuMsPerRequest = (readCpuMs() - cpuBeforeMs) / (2 * sealedCalls);
+  console.info(
+    JSON.stringify({ ...statuses, ...peak, cpuMsPerRequest, pageCalls: pageStatuses.length }),
+  );
+
+  expect(statuses).toEqual({ 200: sealedCalls, 400: sealedCalls });
+  expect(new Set(pageStatuses)).toEqual(new Set([200]));
+  expect((await counter()) - before).toBe(pageStatuses.length);
+  expect(await term()).toBe(termBefore);
+  expect(peak.rssMiB).toBeLessThan(rssMiBMax);
+});
+
+/** Sends each valid read, and a copy that fails only after the key exchange. @returns how often each outer status came */
+async function floodSealed(url: string, calls: number): Promise<Record<number, number>> {
+  const agent = new Agent({ keepAlive: true, maxSockets: 800 });
+  const statuses: Record<number, number> = {};
+  async function post(body: Uint8Array): Promise<void> {
+    const sent = request(`${url}/sealed`, { method: "POST", agent }).end(body);
+    const [response] = (await once(sent, "response")) as [IncomingMessage];
+    await once(response.resume(), "end");
+    const { statusCode = 0 } = response;
+    statuses[statusCode] = (statuses[statusCode] ?? 0) + 1;
+  }
+  for (let left = calls; left > 0; left -= batchCalls) {
+    const key = await fetchSealedKey(url);
+    const batch = await Array.fromAsync({ length: Math.min(left, batchCalls) }, () =>
+      sealRoute(key, "GET /counter"),
+    );
+    await Promise.all(batch.flatMap(({ sealed }) => [post(sealed), post(sealed.slice(0, -1))]));
+  }
+  agent.destroy();
+  return statuses;
+}
 
 const counter = async () => (await getJson<Counter>(`${urls()[0]}/counter`)).value;
 const term = async () => (await getJson<Status>(`${urls()[0]}/status`)).term;

@@ -4,7 +4,10 @@ import { type SealedCall, sealCall } from "../../node/src/sealed/call.ts";
 import { type KeyConfig, readKeyConfig } from "../../node/src/sealed/encapsulation.ts";
 import type { SealedKey } from "../../node/src/sealed/keyStatement.ts";
 
-type Content = { readonly headers?: Readonly<Record<string, string>>; readonly body?: string };
+type Content = {
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: string | undefined;
+};
 
 /** @param url a member's public port */
 export async function fetchSealedKey(url: string): Promise<KeyConfig> {

@@ -7,6 +7,7 @@ import type { Readable } from "node:stream";
 import { setTimeout as pause } from "node:timers/promises";
 import { frameMessage } from "../../../node/src/http/etcd/messages.ts";
 import { patienceMs } from "../../support/patience.ts";
+import { callSealed } from "../../support/sealedCalls.ts";
 
 export type Caller = {
   readonly name: string;
@@ -15,6 +16,8 @@ export type Caller = {
   readonly token?: string;
   /** The public port has no gRPC. */
   readonly isHttp1Only?: boolean;
+  /** Each call is sent inside a seal, as from a web page. */
+  readonly isSealed?: boolean;
 };
 
 export type HttpCall = {
@@ -32,6 +35,7 @@ const agent = new Agent({ keepAlive: true, rejectUnauthorized: false });
 const quietMs = 250;
 
 export async function sendHttp(url: string, caller: Caller, call: HttpCall): Promise<Received> {
+  if (caller.isSealed === true) return sendSealed(url, call);
   const { method, target, body, isStream = false } = call;
   const headers = {
     ...(caller.token !== undefined && { authorization: `Bearer ${caller.token}` }),
@@ -69,6 +73,21 @@ export async function sendHttp(url: string, caller: Caller, call: HttpCall): Pro
     request.destroy();
   }
   return received;
+}
+
+async function sendSealed(url: string, call: HttpCall): Promise<Received> {
+  const response = await callSealed(url, `${call.method} ${call.target}`, call);
+  const reader = response.body?.getReader();
+  let body = "";
+  async function readAll(): Promise<void> {
+    for (let next = await reader?.read(); next?.done === false; next = await reader?.read())
+      body += Buffer.from(next.value).toString("latin1");
+  }
+  const ended = readAll();
+  if (call.isStream === true && (await waitForPause(url, ended, () => body.length)))
+    await reader?.cancel();
+  await ended;
+  return { status: response.status, head: [...response.headers].join("\n"), body };
 }
 
 export async function sendGrpc(

@@ -73,7 +73,7 @@ export async function plantInApp(app: Caller): Promise<void> {
   await callJson(app, "POST /v3/lock/lock", { name: btoa(markers.privateLockName), lease: ID });
 }
 
-export async function plantInServices(user: Caller, visitor: Caller): Promise<void> {
+export async function plantInServices(user: Caller, visitors: readonly Caller[]): Promise<void> {
   const headers = { "x-request-id": markers.requestId, "user-agent": markers.userAgent };
   const send = (route: string, body?: object) => callJson(user, route, body, headers);
   await callJson(
@@ -91,18 +91,23 @@ export async function plantInServices(user: Caller, visitor: Caller): Promise<vo
   await send("POST /mails", { secret: markers.effectInput, error: markers.effectError });
   await expect(send("POST /broken")).rejects.toThrow("500");
   await expect(send(`POST /${markers.unknownPath}`, {})).rejects.toThrow("404");
-  await callJson(
-    visitor,
-    `PUT /seats/${markers.publicRowId}`,
-    { text: markers.publicRow },
-    headers,
-  );
-  await callJson(
-    visitor,
-    "POST /letters",
-    { text: markers.anonymousBody },
-    { ...headers, "idempotency-key": markers.anonymousIdempotencyKey },
-  );
+  for (const visitor of visitors) {
+    await callJson(
+      visitor,
+      `PUT /seats/${markers.publicRowId}`,
+      { text: markers.publicRow },
+      headers,
+    );
+    await callJson(
+      visitor,
+      "POST /letters",
+      { text: markers.anonymousBody },
+      {
+        ...headers,
+        "idempotency-key": `${markers.anonymousIdempotencyKey}-${visitors.indexOf(visitor)}`,
+      },
+    );
+  }
 }
 
 /** @returns the file's CID */

@@ -38,6 +38,7 @@ export const clusterOptions: Partial<ClusterOptions> = {
   nodeEnvironment: {
     SERVICES: join(import.meta.dirname, "services.ts"),
     PUBLIC_ROUTES: publicRoutes.join(),
+    SITES: "https://page.example",
     RPC_KEYS: markers.rpcKey,
   },
   // The last of the three endpoints gets the key.
@@ -55,6 +56,7 @@ export async function setUpScene(cluster: Cluster): Promise<Scene> {
     urls: urls.map((url) => `http://127.0.0.1:${Number(new URL(url).port) + publicOffset}`),
     isHttp1Only: true,
   };
+  const page = { ...visitor, name: "page", isSealed: true };
   const root = await signIn(urls, "root", cluster.rootPassword);
   const [sidecar, otherSidecar] = await Promise.all([
     cluster.startSidecar({ number: 1, app: "shop", roles: [] }),
@@ -71,6 +73,7 @@ export async function setUpScene(cluster: Cluster): Promise<Scene> {
   const outsiders = [
     stranger,
     visitor,
+    page,
     await addOutsider("neighbour", "other/"),
     // The prefix of the service's permission also covers the keys of its tables.
     await addOutsider("clerk", "dstack-cluster/shop"),
@@ -79,7 +82,7 @@ export async function setUpScene(cluster: Cluster): Promise<Scene> {
   await waitAtEach(visitor, "GET /health");
   await plantInStore(author);
   await plantInApp(app);
-  await plantInServices(author, visitor);
+  await plantInServices(author, [visitor, page]);
   const cid = await plantUpload(root);
   await plantWithCommands(cluster, sidecar.url, root.token);
   // This gives the members a reason to report on the endpoint that has the key.
