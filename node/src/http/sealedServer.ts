@@ -74,9 +74,7 @@ export function createSealedServer(options: AppOptions & ListenerOptions): Seale
     // No browser pipelines. Otherwise one connection could hold many places in the queue, and many streams.
     if (response.socket === null)
       throw overloaded("this connection has another request in progress");
-    const closed = new AbortController();
-    const { signal } = closed;
-    response.once("close", () => response.writableFinished || closed.abort());
+    const signal = signalDisconnect(response);
     const sealed = await readSealedBody(request);
     const bytes = Math.max(sealed.length, callBytesMin);
     budget.reserve(bytes);
@@ -106,21 +104,28 @@ export function createSealedServer(options: AppOptions & ListenerOptions): Seale
   };
 }
 
+/** The listener lives as long as a stream. Inside `serveCall`, its closure would keep the request in memory. */
+function signalDisconnect(response: ServerResponse): AbortSignal {
+  const disconnected = new AbortController();
+  response.once("close", () => response.writableFinished || disconnected.abort());
+  return disconnected.signal;
+}
+
 /** @throws RequestError request.tooLarge, request.malformed */
-function readSealedBody(request: IncomingMessage): Promise<Uint8Array> {
-  return new Promise((resolve, reject) => {
-    const pieces: Buffer[] = [];
-    let bytes = 0;
-    request.on("data", (piece: Buffer) => {
+async function readSealedBody(request: IncomingMessage): Promise<Uint8Array> {
+  const pieces: Buffer[] = [];
+  let bytes = 0;
+  try {
+    for await (const piece of request.iterator({ destroyOnReturn: false })) {
       bytes += piece.length;
-      if (bytes <= sealedBytesMax) pieces.push(piece);
-      else reject(tooLarge(sealedBytesMax));
-    });
-    request.once("end", () => resolve(Buffer.concat(pieces.splice(0))));
-    request.once("error", () =>
-      reject(new RequestError({ code: "request.malformed" }, "the body: it was cut off")),
-    );
-  });
+      if (bytes > sealedBytesMax) break;
+      pieces.push(piece);
+    }
+  } catch {
+    throw new RequestError({ code: "request.malformed" }, "the body: it was cut off");
+  }
+  if (bytes > sealedBytesMax) throw tooLarge(sealedBytesMax);
+  return Buffer.concat(pieces);
 }
 
 type Outer = {

@@ -3,12 +3,16 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { text as readText } from "node:stream/consumers";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import { recoverMessageAddress } from "viem";
 import { expect, onTestFinished, test } from "vitest";
 import { memberWord } from "../../../../node/src/framework/memberWord.ts";
 import { hashPassword } from "../../../../node/src/http/etcd/passwords.ts";
 import { listRoutes } from "../../../../node/src/http/routes/table.ts";
 import { httpLimits } from "../../../../node/src/http/server.ts";
+import { writeRequest } from "../../../../node/src/sealed/binaryHttp.ts";
+import { sealChunkedRequest } from "../../../../node/src/sealed/chunks.ts";
 import { sealedBytesMax, sealRequest } from "../../../../node/src/sealed/encapsulation.ts";
 import {
   keyStatementText,
@@ -216,6 +220,34 @@ test("a silent stream is freed when its page disconnects", async () => {
   expect(await read("GET /streams")).toBe(1);
   await stream.body?.cancel();
   await until(async () => expect(await read("GET /streams")).toBe(0));
+});
+
+test("a stream does not keep its request in memory", async () => {
+  const { node, url } = await serveSealed();
+  setFlagsFromString("--expose-gc");
+  const collectGarbage: () => void = runInNewContext("gc");
+  const measureMebibytes = () => {
+    collectGarbage();
+    return process.memoryUsage().arrayBuffers / 2 ** 20;
+  };
+  const key = await fetchSealedKey(url);
+  const request = writeRequest({
+    method: "GET",
+    scheme: "https",
+    authority: "",
+    path: "/wares",
+    fields: Object.entries(asStream.headers),
+    body: new Uint8Array(),
+  });
+  const before = measureMebibytes();
+  for (let count = 0; count < 32; count += 1) {
+    const { sealed } = await sealChunkedRequest(key, Buffer.concat([request], 1_000_000));
+    const socket = connect(node.config.publicPort, "127.0.0.1").on("error", () => undefined);
+    onTestFinished(() => void socket.destroy());
+    socket.write(formatPost(sealed));
+    expect(String(await once(socket, "data"))).toMatch(/^HTTP\/1.1 200/);
+  }
+  await until(() => expect(measureMebibytes() - before).toBeLessThan(16));
 });
 
 test("a page that stops reading loses its connection, and its stream is freed", async () => {
