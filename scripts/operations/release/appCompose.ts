@@ -18,6 +18,7 @@ import {
   hostSettableVariables,
 } from "../../../node/src/config/hostVariables.ts";
 import { countKeysNeeded } from "../../../node/src/config/rpcUrls.ts";
+import { splitList } from "../../../node/src/lib/list.ts";
 import { coreNames, findSelectionProblem } from "../../../node/src/services/catalog.ts";
 import { UsageError } from "../../lib/command.ts";
 import { parseAppCompose } from "./composeHash.ts";
@@ -167,7 +168,10 @@ export function renderAppCompose(template: Uint8Array, values: ClusterValues): s
   const { docker_compose_file: before } = content;
   const problems = findEmptyValueProblems(String(before), values);
   if (problems.length > 0) throw new UsageError(problems.join("\nerror: "));
-  const { NODE_MEMORY_LIMIT: limit = "" } = values;
+  const { NODE_MEMORY_LIMIT: limit = "", PUBLIC_ROUTES: routes = "" } = values;
+  // The entry came with the same release as SITES. An older node would not start with it.
+  if (splitList(routes).includes("open") && !hasVariable(template, "SITES"))
+    throw new UsageError("PUBLIC_ROUTES: this release does not know open; list each route instead");
   const variables = Object.entries(toNodeVariables(values));
   const text = variables.reduce(withValue, withMemoryLimit(String(before), limit));
   const { DOCKER_SOCKET: socket = "" } = values;

@@ -5,6 +5,7 @@ import {
   buildTemplate,
   findValueProblems,
   renderAppCompose,
+  withComposeFile,
 } from "../../../../scripts/operations/release/appCompose.ts";
 
 const image = `registry.example/node@sha256:${"ab".repeat(32)}`;
@@ -40,6 +41,13 @@ test("only PUBLIC_ROUTES publishes port 80, which then gets PROXY headers like t
   });
   expect(node.ports.at(-1)).toBe(`80:${node.environment.PUBLIC_PORT}`);
   expect(file.port_policy.ports).toContainEqual({ port: 80, pp: true });
+});
+
+test("only a release that knows the entry open takes it", () => {
+  const values = { PUBLIC_ROUTES: "GET /status, open" };
+  expect(render(values).node.environment).toMatchObject(values);
+  const old = withComposeFile(template, (file) => file.replace(/^ +SITES: .*\n/m, ""));
+  expect(() => renderAppCompose(Buffer.from(old), values)).toThrow("does not know open");
 });
 
 test("a release without PUBLIC_ROUTES refuses a list, and gives its former file for an empty one", async () => {
