@@ -255,7 +255,7 @@ test.each(faults)(
     const problem = await fetchProblem("/increment", { method: "POST" }, appOptions);
     expect(problem).toMatchObject({ status: code, code: fault.code, outcome });
     expect(problem.headers.has("retry-after")).toBe(code === 503);
-    expect(appOptions.logged).toEqual([]);
+    expect(appOptions.logged).toEqual(fault.code === "command.failed" ? ["a call failed: "] : []);
   },
 );
 

@@ -31,6 +31,13 @@ test("a cluster without a weakness has its facts listed, and no warning", () => 
   });
 });
 
+test("the public routes' entry open is explained", () => {
+  const facts = createFacts({ settings: { publicRoutes: ["open", "GET /status"] } });
+  expect(Object.fromEntries(summarizeFacts(facts))["public routes"]).toContain(
+    "every route that the release's own services declare as open, GET /status; anyone",
+  );
+});
+
 const unknownFile = {
   composeHash: "0xc1",
   members: ["node1"],
