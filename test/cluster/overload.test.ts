@@ -4,13 +4,16 @@ import { once } from "node:events";
 import { Agent, type IncomingMessage, request } from "node:http";
 import { setTimeout as pause } from "node:timers/promises";
 import { expect, test } from "vitest";
+import type { NodeStatus } from "../../node/src/runtime/nodeApi.ts";
+import type { SessionStart } from "../../node/src/sealed/session.ts";
 import { publicOffset } from "../../scripts/clusterAccess/ports.ts";
 import { closedLoop, openLoop, probe } from "../../scripts/lab/bench/load/workers.ts";
 import { readProcessUsage } from "../../scripts/lib/usage.ts";
 import type { ClusterNode } from "../../scripts/local/clusterType.ts";
 import { type Counter, getJson, type Status } from "../support/clients.ts";
 import { leaderPosition, useCluster } from "../support/cluster.ts";
-import { callSealed, fetchSealedKey, sealRoute } from "../support/sealedCalls.ts";
+import { callSealed, fetchSealedKey, postSealed, sealRoute } from "../support/sealedCalls.ts";
+import { createVisitor } from "../support/sessions.ts";
 
 /** Memory per node: for code, about 25,000 log entries, and full queues. */
 const rssMiBMax = 512;
@@ -131,6 +134,49 @@ async function floodSealed(url: string, calls: number): Promise<Record<number, n
   agent.destroy();
   return statuses;
 }
+
+test("floods of false signatures and of new addresses cause no election, and a signed-in page goes on", {
+  timeout: 240_000,
+}, async () => {
+  const leader = cluster.nodes[await leaderPosition(cluster)] as ClusterNode;
+  const url = `http://127.0.0.1:${Number(new URL(leader.url).port) + publicOffset}`;
+  const readStart = () => callSealed(url, "GET /sealed");
+  await expect.poll(async () => (await readStart()).status).toBe(200);
+  const start = (await (await readStart()).json()) as SessionStart;
+  const { id, contract } = (await getJson<NodeStatus>(`${leader.url}/status`)).chain;
+  const chain = { chainId: id ?? 0, contract: contract ?? "" };
+  const sign = async (name: string, fields = {}) => {
+    const session = { ...start, site: "https://page.example", ...fields };
+    return { headers: { authorization: await createVisitor(name).signSession(chain, session) } };
+  };
+  const page = await sign("page");
+  const increment = async () => (await callSealed(url, "POST /increment", page)).status;
+  const pageStatuses = [await increment()];
+  const key = await fetchSealedKey(url);
+  const forged = await sign("forger", { address: createVisitor("victim").address });
+  const calls = await Array.fromAsync({ length: 600 }, async (_, nth) =>
+    sealRoute(key, "GET /counter", nth % 2 === 0 ? forged : await sign(`stranger ${nth}`)),
+  );
+  const termBefore = await term();
+  let isFlooding = true;
+  const flood = Promise.all(
+    calls.map(async ({ sealed, openResponse }) => {
+      const { body } = await postSealed(url, sealed);
+      return (await openResponse(body ?? expect.unreachable())).status;
+    }),
+  ).finally(() => {
+    isFlooding = false;
+  });
+  while (isFlooding) pageStatuses.push(await increment());
+
+  const statuses = await flood;
+  expect(
+    statuses.filter((status, nth) => ![nth % 2 === 0 ? 401 : 200, 503].includes(status)),
+  ).toEqual([]);
+  expect(statuses).toEqual(expect.arrayContaining([200, 401]));
+  expect(new Set(pageStatuses)).toEqual(new Set([200]));
+  expect(await term()).toBe(termBefore);
+});
 
 const counter = async () => (await getJson<Counter>(`${urls()[0]}/counter`)).value;
 const term = async () => (await getJson<Status>(`${urls()[0]}/status`)).term;
