@@ -71,7 +71,10 @@ export async function updateMembers(
       }
       const states = listRestartStates(cluster, mustRestart);
       const obstacle = findRestartObstacle(next.name, states, performance.now() - servedMs);
-      if (obstacle === null) return null;
+      if (obstacle === null) {
+        if (!isServing(cluster)) printLine("  No member serves, so there is none to wait for.");
+        return null;
+      }
       for (const other of own) requireStart(rollout, other);
       // This run has started these, so their errors are new.
       const failed = own.find(
