@@ -10,6 +10,7 @@ import { type App, awaitFinality, readKmsView, toApp } from "../../operations/de
 import { hasPhalaKms } from "../../operations/deploy/hosts.ts";
 import type { Membership } from "../../operations/deploy/membership.ts";
 import type { Step } from "../../operations/deploy/planTypes.ts";
+import { recordPublished } from "../../operations/deploy/publishedHashes.ts";
 import { readChain } from "../../operations/deploy/readChain.ts";
 import { keepFormerDeployment } from "../../operations/deploy/recoveryFolder.ts";
 import { finishDeviceRequests } from "../../operations/deploy/removedDevices.ts";
@@ -55,6 +56,7 @@ export async function sendPlan(plan: ChainPlan): Promise<Outcome | "plan-again">
   const { dir } = options;
   const { contract } = deployment;
   await keepFormerDeployment(dir, deployment);
+  await recordPublished(dir, plan.previousDeployment?.values ?? {}, options.secrets ?? {});
   // Save the deployment before anything is sent, so that a run after an interruption finds the same contract.
   await writeDeployment(dir, deployment);
   run.hasSaved = true;

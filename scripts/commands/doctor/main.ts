@@ -1,4 +1,5 @@
 /** Checks everything that a cluster depends on, and reports each failure and how to fix it. */
+
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -31,6 +32,7 @@ import { checkLocalCluster } from "../../operations/doctor/local.ts";
 import { checkEngine, checkGuestAgent, checkPccs } from "../../operations/doctor/machine.ts";
 import { checkMembers, checkMembersWithoutChain } from "../../operations/doctor/members.ts";
 import type { ProviderQuery } from "../../operations/doctor/provider.ts";
+import { checkMovedSecrets } from "../../operations/doctor/publishedSecrets.ts";
 import {
   type DoctorOptions,
   findTarget,
@@ -159,6 +161,7 @@ async function checkDstackCluster(
     ),
     // The check of the contract reports a chain that cannot be read.
     deployment ? checkPlannedRecovery(rpc, contract, deployment, dir).catch(() => []) : [],
+    checkMovedSecrets(dir, Object.keys(deployment?.members ?? {})),
     checkGateways(rpc, contract, deployment).catch(() => []),
     deployment && checkProvider
       ? checkProvider(rpc, {

@@ -160,6 +160,7 @@ export const fileNames = {
   rootPassword: "root-password",
   backupKey: "backup-key.txt",
   report: "report.json",
+  published: "published-secrets.sha256",
 } as const;
 
 /**

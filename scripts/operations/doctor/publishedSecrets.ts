@@ -1,5 +1,8 @@
 /** Names the secrets in the app-compose.json of running members, which anyone can fetch. */
+
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
+import { readEnvironment } from "../deploy/files.ts";
+import { findPublished } from "../deploy/publishedHashes.ts";
 import { parseAppCompose } from "../release/composeHash.ts";
 import { findSecrets } from "../release/publicSecrets.ts";
 import { fetchMeasuredFile } from "../verify/audit/askMembers.ts";
@@ -26,6 +29,21 @@ export async function checkPublishedSecrets(
     );
   });
   return (await Promise.all(checks)).flat();
+}
+
+/** For secrets that `deploy` has moved out of the public file, but that have not been replaced since. */
+export async function checkMovedSecrets(
+  folder: string,
+  members: readonly string[],
+): Promise<readonly Diagnosis[]> {
+  const files = await Promise.all(members.map((name) => readEnvironment(folder, name)));
+  return [...new Set(files.flatMap((secrets) => findPublished(folder, secrets)))].map((place) =>
+    failure(
+      "published secret",
+      `${place} was once in the public app-compose.json, and the members still use it`,
+      "replace it at its provider, and run `dstack-cluster deploy` with the new value in that variable",
+    ),
+  );
 }
 
 function readInputs(file: string): ReturnType<typeof recoverInputs> {

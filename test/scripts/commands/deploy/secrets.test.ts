@@ -6,6 +6,7 @@ import {
   readDeployment,
   writeDeployment,
 } from "../../../../scripts/operations/deploy/deployment.ts";
+import { checkMovedSecrets } from "../../../../scripts/operations/doctor/publishedSecrets.ts";
 import { useDeployBed } from "./bed/deployBed.ts";
 
 const bed = await useDeployBed();
@@ -31,6 +32,7 @@ test("a new cluster gets its API key as a secret, and the same command changes n
   const [run] = await bed.deployFully(args);
   expect(run?.text).not.toContain("has published");
   expectKeyHidden();
+  expect(await checkMovedSecrets(bed.dir, ["node1"])).toEqual([]);
   for (const again of [args, []])
     expect(await bed.deploy(again)).toMatchObject({ code: 0, changeCount: 0 });
 });
@@ -43,6 +45,12 @@ test("a published key moves with the next run, across a timelock's delay, and is
   expect(run?.stderr).toContain("published a password or a key in RPC_URLS: replace it");
   expectKeyHidden();
   expect(bed.world.outageCount).toBe(0);
+
+  expect(await checkMovedSecrets(bed.dir, ["node1", "node2"])).toMatchObject([
+    { result: "ill", found: expect.stringMatching(/^key 1 of RPC_KEYS was once .* still use it$/) },
+  ]);
+  await bed.deployFully([`RPC_URLS=${url.replace("Zk3", "New")}`]);
+  expect(await checkMovedSecrets(bed.dir, ["node1", "node2"])).toEqual([]);
 });
 
 test("a secret that cannot move is refused before anything changes", async () => {
