@@ -19,11 +19,12 @@ import { requireDutyFits } from "../../framework/versions.ts";
 import { isRestoring, readIndexOffset } from "../../stateMachine/backup/progress.ts";
 import { createProtectionReader } from "../../stateMachine/owners/protection.ts";
 import { encodeRequest } from "../../stateMachine/request.ts";
+import { CallError } from "../calls/calls.ts";
 import type { ServingLeader } from "../calls/currentLeader.ts";
 import type { Count, Log } from "../ports.ts";
 import type { SharedSecrets } from "../secrets/sharedSecrets.ts";
 import type { Replicated } from "../state/replicated.ts";
-import { createDutyQueue, type QueuedDuty } from "./dutyQueue.ts";
+import { createDutyQueue, inFlightMax, type QueuedDuty, startsPerTurnMax } from "./dutyQueue.ts";
 import { createEffectsReporter, type EffectsReport } from "./effectsReport.ts";
 import {
   createFailureGauges,
@@ -80,21 +81,23 @@ export type Duties = {
 
 const effectMsMax = 60_000;
 const gaugesEveryMs = 1_000;
+const warnEveryMs = 60_000;
 const retryBackoff = { firstMs: 200, maxMs: 60_000 } as const;
 
 export function createDuties(options: DutiesOptions): Duties {
-  const { services, replicated, nowMs, wallMs, log } = options;
+  const { services, replicated, nowMs, wallMs } = options;
   const openWallets: TransactOptions["openWallets"] = (service, rpcUrls) =>
     openServiceWallets(options, service, rpcUrls);
   const keeper = createKeeper({ ...options, openWallets });
   const transact = keeper.track(createTransact({ ...options, openWallets }));
-  const byName = new Map(services.map((service) => [service.name, service]));
   const readProtection = createProtectionReader({});
   let dutyQueue = createDutyQueue();
   let leaderTerm: Term | null = null;
   let indexOffset = 0;
   let leadershipAbort = new AbortController();
   const inFlight = new Set<Promise<void>>();
+  let isRefilling = false;
+  const tryOnce = createAttempter({ ...options, transact });
 
   const setGauges = createFailureGauges(options.count);
   let nextGaugesMs = 0;
@@ -115,48 +118,40 @@ export function createDuties(options: DutiesOptions): Duties {
     [leadershipAbort, dutyQueue] = [new AbortController(), nextQueue];
   }
 
-  function startDuty(duty: Duty, task: QueuedDuty): void {
-    task.attempts += 1;
-    task.nextAttemptMs = Number.POSITIVE_INFINITY;
-    const service = byName.get(duty.service);
-    if (service === undefined) {
-      // The duty waits for a leader that has the service, unless root drops it.
-      task.nextAttemptMs = nowMs() + retryBackoff.maxMs;
-      const message = "the leader does not run this service";
-      task.lastFailure = { ...describeDuty(duty, task), reason: "unloaded", message };
-      return;
+  /** @param findsNew false between sweeps, when only the places of finished duties are filled */
+  function startDue(findsNew: boolean): void {
+    const dueDuties = replicated().read(({ system }, moment, lookup) => {
+      // A restore replaces all duties, and a member that a recovery has closed must abort its effects.
+      if (isRestoring(lookup) || readIndexOffset(lookup) !== indexOffset) forgetDuties();
+      indexOffset = readIndexOffset(lookup);
+      if (isRestoring(lookup)) return [];
+      if (findsNew) dutyQueue.refresh(system, moment.system, wallMs());
+      return dutyQueue
+        .selectDue(nowMs(), findsNew ? inFlightMax : startsPerTurnMax)
+        .map((queued) => ({ queued, duty: findStoredDuty(queued, system, moment.system) }));
+    });
+    for (const { queued, duty } of dueDuties) {
+      // The duty was cancelled, or a previous leader has finished it.
+      if (duty === null) dutyQueue.remove(queued.id);
+      else track(attemptDuty(duty, queued));
     }
-    const work = tryOnce(service, duty, task);
+  }
+
+  function track(work: Promise<void>): void {
     inFlight.add(work);
     void work.finally(() => inFlight.delete(work));
   }
 
-  async function tryOnce(service: AnyService, duty: Duty, task: QueuedDuty): Promise<void> {
+  async function attemptDuty(duty: Duty, task: QueuedDuty): Promise<void> {
     const [{ signal }, queue] = [leadershipAbort, dutyQueue];
-    const attempt = task.attempts;
-    try {
-      requirePrivateCode(service, replicated().read(readProtection));
-      await runDuty({ ...options, transact }, service, duty, { attempt, signal });
-      queue.remove(duty.id);
-    } catch (error) {
-      const waitMs = Math.min(retryBackoff.firstMs * 2 ** (attempt - 1), retryBackoff.maxMs);
-      task.nextAttemptMs = nowMs() + waitMs;
-      if (signal.aborted) return;
-      const walletError = findWalletError(error);
-      if (walletError instanceof UnconfirmedError) {
-        if (walletError.awaits === "confirmations")
-          task.nextAttemptMs = nowMs() + retryBackoff.firstMs;
-        task.lastFailure = null;
-        return;
-      }
-      const { message } = recordFailure(service, duty, task, error);
-      const { kind, name, id } = duty;
-      const fields = { service: service.name, [kind]: name, id, attempt, waitMs };
-      log.warn(
-        { ...fields, reason: message },
-        `${kind === "timer" ? "a timer" : "an effect"} failed, and will be retried`,
-      );
-    }
+    if (!(await tryOnce(duty, task, signal))) return;
+    queue.remove(duty.id);
+    if (isRefilling) return;
+    // Duties that were committed together are replaced together.
+    isRefilling = true;
+    await Promise.resolve();
+    isRefilling = false;
+    if (!signal.aborted) startDue(false);
   }
 
   return {
@@ -166,22 +161,8 @@ export function createDuties(options: DutiesOptions): Duties {
       leaderTerm = term;
       updateGauges();
       if (term === null || !options.isTermApplied()) return;
-      const dueDuties = replicated().read(({ system }, moment, lookup) => {
-        // A restore replaces all duties, and a member that a recovery has closed must abort its effects.
-        if (isRestoring(lookup) || readIndexOffset(lookup) !== indexOffset) forgetDuties();
-        indexOffset = readIndexOffset(lookup);
-        if (isRestoring(lookup)) return [];
-        dutyQueue.refresh(system, moment.system, wallMs());
-        return dutyQueue
-          .selectDue(nowMs())
-          .map((queued) => ({ queued, duty: findStoredDuty(queued, system, moment.system) }));
-      });
       keeper.sweep(term);
-      for (const { queued, duty } of dueDuties) {
-        // The duty was cancelled, or a previous leader has finished it.
-        if (duty === null) dutyQueue.remove(queued.id);
-        else startDuty(duty, queued);
-      }
+      startDue(true);
     },
     listFailing: (kind) => (leaderTerm === null ? null : listFailing(kind)),
     listMismatches: () =>
@@ -196,8 +177,62 @@ export function createDuties(options: DutiesOptions): Duties {
       openWallet: async (service) => (await openWallets(service)).wallet,
     }),
     async settled() {
-      await Promise.all([...inFlight, keeper.settled()]);
+      while (inFlight.size > 0) await Promise.all(inFlight);
+      await keeper.settled();
     },
+  };
+}
+
+/** @returns a function that makes one attempt at a duty, and resolves to whether the duty is finished */
+function createAttempter(options: DutiesOptions & { readonly transact: Transact }) {
+  const { services, replicated, nowMs, log } = options;
+  const byName = new Map(services.map((service) => [service.name, service]));
+  const readProtection = createProtectionReader({});
+  /** When a failure may next be logged, for each declared timer or effect. */
+  const nextWarningMs = new Map<string, number>();
+
+  return async (duty: Duty, task: QueuedDuty, signal: AbortSignal): Promise<boolean> => {
+    task.attempts += 1;
+    task.nextAttemptMs = Number.POSITIVE_INFINITY;
+    const { attempts: attempt } = task;
+    const service = byName.get(duty.service);
+    if (service === undefined) {
+      // The duty waits for a leader that has the service, unless root drops it.
+      task.nextAttemptMs = nowMs() + retryBackoff.maxMs;
+      const message = "the leader does not run this service";
+      task.lastFailure = { ...describeDuty(duty, task), reason: "unloaded", message };
+      return false;
+    }
+    try {
+      requirePrivateCode(service, replicated().read(readProtection));
+      task.completion ??= await runDuty(options, service, duty, { attempt, signal });
+      await options.executeRequest(task.completion);
+      return true;
+    } catch (error) {
+      // A slow leader must not repeat an effect that has succeeded. But if its result was refused, another may pass.
+      if (!(error instanceof CallError) || error.fault.code.startsWith("command."))
+        task.completion = null;
+      const waitMs = Math.min(retryBackoff.firstMs * 2 ** (attempt - 1), retryBackoff.maxMs);
+      task.nextAttemptMs = nowMs() + waitMs;
+      if (signal.aborted) return false;
+      const walletError = findWalletError(error);
+      if (walletError instanceof UnconfirmedError) {
+        if (walletError.awaits === "confirmations")
+          task.nextAttemptMs = nowMs() + retryBackoff.firstMs;
+        task.lastFailure = null;
+        return false;
+      }
+      const { message } = recordFailure(service, duty, task, error);
+      const { kind, name, id } = duty;
+      const subject = `${task.group} ${name}`;
+      if (nowMs() < (nextWarningMs.get(subject) ?? 0)) return false;
+      nextWarningMs.set(subject, nowMs() + warnEveryMs);
+      log.warn(
+        { service: service.name, [kind]: name, id, attempt, waitMs, reason: message },
+        `${kind === "timer" ? "a timer" : "an effect"} failed, and will be retried`,
+      );
+      return false;
+    }
   };
 }
 
@@ -233,22 +268,20 @@ async function openServiceWallets(
   };
 }
 
+/** @returns the request that finishes the duty */
 async function runDuty(
   options: DutiesOptions & { readonly transact: Transact },
   service: AnyService,
   duty: Duty,
   { attempt, signal }: { readonly attempt: number; readonly signal: AbortSignal },
-): Promise<void> {
+): Promise<Uint8Array> {
   const { kind, id, name, input } = duty;
   options
     .replicated()
     .read((store, at, lookup) => requireDutyFits(service, duty, { store, at, lookup }));
   const { outside: runOutsideService } = options;
   const origin = { caller: null, idempotencyKey: null };
-  if (kind === "timer") {
-    await options.executeRequest(encodeRequest(toRequest(service, ["timer", id], origin)));
-    return;
-  }
+  if (kind === "timer") return encodeRequest(toRequest(service, ["timer", id], origin));
   if (options.replicated().read((_store, _moment, lookup) => isHeldInDrill(lookup, duty))) {
     const summary = `held, because this is a copy of another cluster: to run it, use \`dstack-cluster effects --release ${service.name}\``;
     throw new WalletError("held", summary);
@@ -283,7 +316,5 @@ async function runDuty(
       throw new Error("the effect timed out, or this node is no longer the leader");
     }),
   ]);
-  await options.executeRequest(
-    encodeRequest(toRequest(service, ["effect", id, result ?? null], origin)),
-  );
+  return encodeRequest(toRequest(service, ["effect", id, result ?? null], origin));
 }

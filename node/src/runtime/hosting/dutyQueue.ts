@@ -12,20 +12,28 @@ export type QueuedDuty = PendingDuty & {
   failures: number;
   lastFailure: Failure | null;
   nextAttemptMs: number;
+  /** The entry that finishes an effect that has run, while it is unknown whether that entry was committed. */
+  completion: Uint8Array | null;
 };
 
 /** Maximum number of timers, or effects, that one service can start in one turn of the event loop. */
-const startsPerTurnMax = 64;
+export const startsPerTurnMax = 64;
 /**
  * Maximum number of timers, or effects, in progress per service. A duty that hangs counts towards this limit until it
  * times out, but affects only its own service.
  */
-const inFlightMax = 1_024;
+export const inFlightMax = 1_024;
+/** Due timers are read in pages, one for each sweep. After the last page the reading restarts, because a timer can be set for the past. */
+const timersPerPage = 4_096;
+
+/** The timers, or the effects, of one service. */
+type Group = { readonly untried: Set<QueuedDuty>; readonly tried: Set<QueuedDuty> };
 
 export type DutyQueue = {
   /** Finds new effects and timers that are due. There may be very many effects, so each is read only once. */
   refresh(system: Keyspace, revision: number, wallMs: number): void;
-  selectDue(nowMs: number): readonly QueuedDuty[];
+  /** The caller must start or remove each of them. @param countMax how many may then be in progress for each service */
+  selectDue(nowMs: number, countMax: number): readonly QueuedDuty[];
   /** Effects are in the order in which they were started. */
   list(): readonly QueuedDuty[];
   remove(id: string): void;
@@ -39,51 +47,65 @@ export type DutyQueue = {
 export function createDutyQueue(earlierDuties: readonly QueuedDuty[] = []): DutyQueue {
   const dutiesById = new Map<string, QueuedDuty>();
   const earlierById = new Map(earlierDuties.map((duty) => [duty.id, duty]));
+  const groups = new Map<string, Group>();
   let lastEffectId = "";
+  let lastTimerId = "";
+
+  function add(duty: PendingDuty, foundMs: number): void {
+    const { attempts = 0, nextAttemptMs = 0 } = earlierById.get(duty.id) ?? {};
+    const queued = {
+      ...duty,
+      group: `${duty.kind} ${duty.service}`,
+      foundMs,
+      attempts,
+      failures: 0,
+      lastFailure: null,
+      nextAttemptMs: Number.isFinite(nextAttemptMs) ? nextAttemptMs : 0,
+      completion: null,
+    };
+    dutiesById.set(duty.id, queued);
+    const group = groups.getOrInsertComputed(queued.group, () => ({
+      untried: new Set(),
+      tried: new Set(),
+    }));
+    (attempts === 0 ? group.untried : group.tried).add(queued);
+  }
 
   return {
     refresh(system, revision, wallMs) {
       const effects = listEffectsAfter(lastEffectId, system, revision);
       lastEffectId = effects.at(-1)?.id ?? lastEffectId;
-      for (const duty of [...listTimersDueBy(wallMs, system, revision), ...effects]) {
-        const { kind, id, service } = duty;
-        if (dutiesById.has(id)) continue;
-        const { attempts = 0, nextAttemptMs = 0 } = earlierById.get(id) ?? {};
-        dutiesById.set(id, {
-          ...duty,
-          group: `${kind} ${service}`,
-          foundMs: wallMs,
-          attempts,
-          failures: 0,
-          lastFailure: null,
-          nextAttemptMs: Number.isFinite(nextAttemptMs) ? nextAttemptMs : 0,
-        });
-      }
-      earlierById.clear();
+      const page = { after: lastTimerId, countMax: timersPerPage };
+      const timers = listTimersDueBy(wallMs, system, revision, page);
+      lastTimerId = timers[timersPerPage - 1]?.id ?? "";
+      for (const duty of [...timers, ...effects]) if (!dutiesById.has(duty.id)) add(duty, wallMs);
+      if (lastTimerId === "") earlierById.clear();
     },
-    selectDue(nowMs) {
-      const inFlight = new Map<string, number>();
-      for (const { group, nextAttemptMs } of dutiesById.values()) {
-        if (nextAttemptMs === Number.POSITIVE_INFINITY)
-          inFlight.set(group, (inFlight.get(group) ?? 0) + 1);
-      }
-      const chosen: QueuedDuty[] = [];
-      const started = new Map<string, number>();
-      // Start with duties that were not tried yet. Otherwise they would wait behind all the duties that keep failing.
-      for (const isFirstAttempt of [true, false]) {
-        for (const duty of dutiesById.values()) {
-          if (duty.nextAttemptMs > nowMs || (duty.attempts === 0) !== isFirstAttempt) continue;
-          const count = started.get(duty.group) ?? 0;
-          if (count >= Math.min(startsPerTurnMax, inFlightMax - (inFlight.get(duty.group) ?? 0)))
-            continue;
-          started.set(duty.group, count + 1);
-          chosen.push(duty);
-        }
-      }
-      return chosen;
-    },
+    selectDue: (nowMs, countMax) =>
+      [...groups.values()].flatMap((group) => selectFromGroup(group, nowMs, countMax)),
     list: () => [...dutiesById.values()],
-    remove: (id) => void dutiesById.delete(id),
+    remove(id) {
+      const duty = dutiesById.get(id);
+      if (duty !== undefined) groups.get(duty.group)?.tried.delete(duty);
+      dutiesById.delete(id);
+    },
     forNextTerm: () => createDutyQueue([...earlierById.values(), ...dutiesById.values()]),
   };
+}
+
+function selectFromGroup({ untried, tried }: Group, nowMs: number, countMax: number) {
+  const retries: QueuedDuty[] = [];
+  let inFlightCount = 0;
+  for (const duty of tried) {
+    if (duty.nextAttemptMs === Number.POSITIVE_INFINITY) inFlightCount += 1;
+    else if (duty.nextAttemptMs <= nowMs && retries.length < startsPerTurnMax) retries.push(duty);
+  }
+  const count = Math.max(0, Math.min(startsPerTurnMax, countMax - inFlightCount));
+  // Start with duties that were not tried yet. Otherwise they would wait behind all the duties that keep failing.
+  const first = untried.values().take(count).toArray();
+  for (const duty of first) {
+    untried.delete(duty);
+    tried.add(duty);
+  }
+  return [...first, ...retries].slice(0, count);
 }
