@@ -22,7 +22,7 @@ import { runUntilAborted } from "./timeout.ts";
 
 type Key = { readonly wallet: string; readonly config: KeyConfig };
 
-const keyTimeoutMs = 3_000;
+const keyTimeoutMs = 5_000;
 /** After a failure the contract is read sooner, because the members may have been replaced. */
 const refreshAfterFailureMs = 10_000;
 /** The gateway's `Retry-After` must not stop a page for good. */
