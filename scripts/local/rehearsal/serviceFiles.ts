@@ -1,13 +1,15 @@
 /**
  * Stands in for the images of a user's service. A recorded release gets its commit's files, and a made-up one gets the
- * project's files as they were at its first boot. All use the packages that the project has installed now.
+ * project's files as they were at its first boot. All use the packages that the project has installed now, and a core
+ * release runs the same program as its image.
  */
-import { cp, mkdtemp, symlink } from "node:fs/promises";
+import { cp, mkdtemp, realpath, symlink } from "node:fs/promises";
 import { join, relative } from "node:path";
 import { pathToFileURL } from "node:url";
 import { exportCommit } from "../../operations/release/commit.ts";
+import { copyCore } from "../../operations/release/copyCore.ts";
 import { findServiceProject, imageFolder, serviceFile } from "../../operations/release/project.ts";
-import { noCommit, readReleases } from "../../operations/release/records.ts";
+import { isCoreVersion, noCommit, readReleases } from "../../operations/release/records.ts";
 
 /** @returns the arguments with which Node.js runs this image's node; null if the image has no service */
 export type FindNodeArguments = (image: string) => Promise<readonly string[] | null>;
@@ -22,6 +24,7 @@ const skipped = /^(\.git|\.cluster|node_modules|deployment)$|\.(tar|tgz)$/;
 export function createServiceFiles(records: readonly string[], scratch: string): FindNodeArguments {
   const project = findServiceProject();
   const folders = new Map<string, Promise<string>>();
+  const cores = new Map<string, Promise<string>>();
 
   async function copyFiles(source: string, commit: string): Promise<string> {
     const folder = await mkdtemp(join(scratch, "image-"));
@@ -35,6 +38,17 @@ export function createServiceFiles(records: readonly string[], scratch: string):
     return folder;
   }
 
+  /** @returns a package that has only the core node, and finds the same dependencies as the installed one */
+  async function createCore(installed: string): Promise<string> {
+    const parent = await realpath(await mkdtemp(join(scratch, "core-")));
+    const folder = join(parent, "package");
+    copyCore(installed, folder);
+    await symlink(join(installed, ".."), join(parent, "node_modules"));
+    for (const name of ["package.json", "node_modules"])
+      await symlink(join(installed, name), join(folder, name));
+    return folder;
+  }
+
   return async (image) => {
     if (project === null) return null;
     const releases = (await Promise.all(records.map(readReleases))).flat();
@@ -42,19 +56,27 @@ export function createServiceFiles(records: readonly string[], scratch: string):
     if (release?.service === undefined) return null;
     const folder = folders.get(release.gitCommit) ?? copyFiles(project.folder, release.gitCommit);
     folders.set(release.gitCommit, folder);
-    // The service imports the project's copy of the package, so the node must be of that copy.
-    const main = join(project.folder, "node_modules/dstack-cluster/dist/node/src/main.js");
-    return ["--import", createRedirect(await folder), main];
+    const installed = await realpath(join(project.folder, "node_modules/dstack-cluster"));
+    const own = isCoreVersion(release.version)
+      ? await cores.getOrInsertComputed(installed, createCore)
+      : installed;
+    const redirect = createRedirect(await folder, installed, own);
+    return ["--import", redirect, join(own, "dist/node/src/main.js")];
   };
 }
 
-/** A module that loads the service from the folder. `SERVICES` cannot be changed instead, because it is measured. */
-function createRedirect(folder: string): string {
-  const [from, to] = [imageFolder, folder].map((path) =>
-    JSON.stringify(pathToFileURL(join(path, serviceFile))),
-  );
+/**
+ * A module that loads the service from the folder. `SERVICES` cannot be changed instead, because it is measured. The
+ * service gets the node's own copy of the package in place of the installed one.
+ */
+function createRedirect(folder: string, installed: string, own: string): string {
+  const quote = (...parts: string[]) => JSON.stringify(pathToFileURL(join(...parts)));
+  const [from, to] = [imageFolder, folder].map((path) => quote(path, serviceFile));
   const code = `process.getBuiltinModule("node:module").registerHooks({
-    resolve: (name, context, next) => next(name === ${from} ? ${to} : name, context),
+    resolve(name, context, next) {
+      const found = next(name === ${from} ? ${to} : name, context);
+      return { ...found, url: found.url.replace(${quote(installed, "dist/")}, () => ${quote(own, "dist/")}) };
+    },
   });`;
   return `data:text/javascript,${encodeURIComponent(code)}`;
 }

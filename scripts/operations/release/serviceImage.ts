@@ -7,18 +7,11 @@
  * declarations that make members disagree, of which a deployed member only warns.
  */
 import { execFileSync, spawnSync } from "node:child_process";
-import {
-  cpSync,
-  existsSync,
-  globSync,
-  readFileSync,
-  realpathSync,
-  renameSync,
-  rmSync,
-} from "node:fs";
+import { existsSync, globSync, realpathSync, renameSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
 import { readText } from "../../../node/src/lib/textFile.ts";
+import { copyCore } from "./copyCore.ts";
 import { type LockEntry, type LockFile, listRequired, packageLists } from "./imagePackages.ts";
 
 const own = resolve("node_modules/dstack-cluster");
@@ -27,9 +20,8 @@ const loadMsMax = 60_000;
 const nodeUser = { uid: 1_000, gid: 1_000 };
 
 function keepOnlyCore(): void {
-  const [dist, core, kept] = [join(own, "dist"), join(own, "dist/core"), `${own}.core`];
-  for (const file of readFileSync(join(core, "files.txt"), "utf8").split("\n"))
-    cpSync(join(existsSync(join(core, file)) ? core : dist, file), join(kept, "dist", file));
+  const kept = `${own}.core`;
+  copyCore(own, kept);
   // npm has put packages here if the service depends on other versions of them.
   for (const name of ["package.json", "LICENSE", "node_modules"])
     if (existsSync(join(own, name))) renameSync(join(own, name), join(kept, name));
