@@ -6,6 +6,7 @@ import { confirm } from "../../operations/deploy/confirm.ts";
 import { withFolderLock } from "../../operations/deploy/folderLock.ts";
 import { findMissingPin } from "../../operations/deploy/missingProtections.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
+import { writePage } from "../../operations/deploy/page.ts";
 import { finishRecovery } from "../../operations/deploy/recoveryFolder.ts";
 import { rehearseTransactions } from "../../operations/deploy/rehearse.ts";
 import {
@@ -109,6 +110,7 @@ async function planAndSend(run: Run, isQuiet: boolean): Promise<Result> {
     document: { ...document, left: stepsToJson(left, price), members: membersToJson(state) },
     text: [
       nextSteps ?? formatNextSteps(state),
+      ...(await writePage(options.dir, deployment)),
       ...restoreHint,
       ...(isDone ? plan.holderHint : []),
       ...later,

@@ -3,6 +3,7 @@ import { exitCodes, type Result } from "../../lib/command.ts";
 import { printError, printLine } from "../../lib/terminal.ts";
 import { union } from "../../operations/deploy/chooseDeployment.ts";
 import { fileNames, memberName } from "../../operations/deploy/deployment.ts";
+import { writePage } from "../../operations/deploy/page.ts";
 import {
   formatCurlCommands,
   formatUrlTrial,
@@ -88,6 +89,7 @@ export async function verifyCluster(progress: Progress, holders: Holders): Promi
   const closing = [
     formatClosing(plan, unused, password !== null),
     ...(curls.length === 0 ? [] : ["From any machine:", ...curls]),
+    ...(await writePage(dir, deployment)),
     ...formatBehind(plan.run, holders),
   ];
   return {

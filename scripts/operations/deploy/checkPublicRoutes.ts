@@ -1,4 +1,4 @@
-/** Compares `PUBLIC_ROUTES` with the routes of a release. A member only warns of a wrong one, and responds with 404. */
+/** Compares `PUBLIC_ROUTES` and `SITES` with the routes of a release. A member starts even if nobody can call a route. */
 import type { Config } from "../../../node/src/config/config.ts";
 import type { Release } from "../release/records.ts";
 import { inspectServices } from "./inspectServices.ts";
@@ -10,17 +10,22 @@ export async function checkPublicRoutes(
   release: Release,
   { record, values }: Pick<DeployOptions, "record" | "values">,
 ): Promise<Findings & { readonly served?: readonly string[] }> {
-  const { publicRoutes: routes } = config;
-  if (routes.length === 0) return { refusals: [], warnings: [] };
+  const { publicRoutes: routes, sites } = config;
+  const mayLackSites = sites.length === 0 && release.service !== undefined;
+  if (routes.length === 0 && !mayLackSites) return { refusals: [], warnings: [] };
   const inspection = await inspectServices(config, release, record);
   if ("failure" in inspection)
     return {
       refusals: [],
-      warnings: [`PUBLIC_ROUTES is not checked, because ${inspection.failure}`],
+      warnings: [
+        `${routes.length > 0 ? "PUBLIC_ROUTES" : "SITES"} is not checked, because ${inspection.failure}`,
+      ],
     };
-  const { problem, known, served } = inspection;
-  if (problem === null) return { refusals: [], warnings: [], served };
+  const { problem, known, served, signedIn } = inspection;
+  const noSites = `SITES is not set, so nobody could sign in and call ${signedIn.join(", ")}: add the origin of your web page to this command, such as SITES=https://app.example`;
+  const refusals = mayLackSites && signedIn.length > 0 ? [noSites] : [];
+  if (problem === null) return { refusals, warnings: [], served };
   const lacking = routes.filter((route) => !known.includes(route)).join(", ");
   const outdated = `release ${release.version} does not serve ${lacking}, which the deployment has in PUBLIC_ROUTES: add 'PUBLIC_ROUTES=${known.join()}' to this command`;
-  return { refusals: ["PUBLIC_ROUTES" in values ? problem : outdated], warnings: [] };
+  return { refusals: [...refusals, "PUBLIC_ROUTES" in values ? problem : outdated], warnings: [] };
 }

@@ -27,6 +27,8 @@ export type Inspection = {
   readonly known: readonly string[];
   /** `PUBLIC_ROUTES`, with the routes that `open` stands for. */
   readonly served: readonly string[];
+  /** The routes that only the pages of `SITES` can call. */
+  readonly signedIn: readonly string[];
   readonly services: readonly {
     readonly name: string;
     readonly keys: Layout["keys"];

@@ -26,6 +26,9 @@ const inspection: Inspection = {
   problem: findProblem(routes),
   known: routes.filter((route) => findProblem([route]) === null),
   served: expandPublicRoutes(ownServices, routes),
+  signedIn: services
+    .flatMap(({ calls }) => [...calls.values()])
+    .flatMap(({ route, options }) => (options.signedIn ? route : [])),
   services: services.map((service) => ({
     name: service.name,
     keys: declareLayout(service).keys,

@@ -25,6 +25,7 @@ import { parseAppCompose } from "./composeHash.ts";
 import {
   buildGatewaySettings,
   findGatewayProblems,
+  opensPublicPort,
   publicPort,
   withHealthMount,
 } from "./gatewaySettings.ts";
@@ -215,10 +216,10 @@ function withEngine(composeFile: string): string {
 
 /** The entries of the node's `ports` that follow the template's two. */
 export function listOptionalPorts(values: ClusterValues): readonly string[] {
-  const { FRONT_PORTS: fronts = "", PUBLIC_ROUTES: routes = "" } = values;
+  const { FRONT_PORTS: fronts = "" } = values;
   return [
     ...(fronts === "" ? [] : [`${fronts}:${fronts}`]),
-    ...(routes === "" ? [] : [`${publicPort.published}:${publicPort.target}`]),
+    ...(opensPublicPort(values) ? [`${publicPort.published}:${publicPort.target}`] : []),
   ];
 }
 

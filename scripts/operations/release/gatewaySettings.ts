@@ -36,8 +36,12 @@ const localAddresses = [
 ];
 
 /** The node's published ports, without `FRONT_PORTS`. */
-export function listNodePorts({ PUBLIC_ROUTES: routes = "" }: Values): readonly number[] {
-  return routes === "" ? proxiedPorts : [publicPort.published, ...proxiedPorts];
+export function listNodePorts(values: Values): readonly number[] {
+  return opensPublicPort(values) ? [publicPort.published, ...proxiedPorts] : proxiedPorts;
+}
+
+export function opensPublicPort({ PUBLIC_ROUTES = "", SITES = "" }: Values): boolean {
+  return PUBLIC_ROUTES !== "" || SITES !== "";
 }
 
 /** The fields to add to app-compose.json; none unless the values ask for them. */

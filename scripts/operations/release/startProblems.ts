@@ -154,7 +154,7 @@ function findQuotaProblem({ storeMemoryQuotaBytes }: Config, memoryBytes: number
 
 /** Compose starts no container whose published port is taken. */
 function findPortProblems(
-  { frontPorts, sharedPorts, httpPort, peerPort, publicRoutes }: Config,
+  { frontPorts, sharedPorts, httpPort, peerPort, publicRoutes, sites }: Config,
   published: readonly unknown[],
 ): readonly string[] {
   const { first = 1, last = 0 } = frontPorts ?? {};
@@ -162,14 +162,14 @@ function findPortProblems(
     (port) =>
       port === guestAgentPort || published.filter((entry) => hasPort(entry, port)).length > 1,
   );
-  const isPublic = publicRoutes.length > 0;
+  const isPublic = publicRoutes.length + sites.length > 0;
+  const setting = publicRoutes.length > 0 ? "PUBLIC_ROUTES" : "SITES";
   const ownPorts = [httpPort, peerPort, ...(isPublic ? [publicPort.target] : [])];
   return [
     ...Object.values(publicPort)
       .filter((port) => isPublic && published.filter((entry) => hasPort(entry, port)).length > 1)
       .map(
-        (port) =>
-          `PUBLIC_ROUTES: needs port ${port}; expected no other service or front port on it`,
+        (port) => `${setting}: needs port ${port}; expected no other service or front port on it`,
       ),
     ...taken.map(
       (port) =>

@@ -78,7 +78,7 @@ export const valueRules: Readonly<Record<string, ValueRule>> = {
 export function readSettings(fields: AppComposeFields, values: ClusterValues): Settings {
   const { ROOT_PASSWORD = "", CLIENT_CA = "", BACKUP_RECIPIENTS = "", APP_OS_MISMATCH } = values;
   const { ANCHOR_EVERY_MS = "", RPC_URLS = "", RPC_QUORUM = "", CHAIN_GRACE_MS = "" } = values;
-  const { PUBLIC_ROUTES = "" } = values;
+  const { PUBLIC_ROUTES = "", SITES = "" } = values;
   const { public_logs: publicLogs } = fields;
   // The rest of a URL may contain an API key.
   const rpcHosts = splitList(RPC_URLS).map((url) => URL.parse(url)?.host ?? "an invalid URL");
@@ -90,6 +90,7 @@ export function readSettings(fields: AppComposeFields, values: ClusterValues): S
     hasRootPassword: /^(none$|scrypt:)/.test(ROOT_PASSWORD),
     hasClientAuthority: CLIENT_CA !== "",
     publicRoutes: splitList(PUBLIC_ROUTES),
+    sites: splitList(SITES),
     hasPublicLogs: publicLogs === true,
     backupRecipients: splitList(BACKUP_RECIPIENTS),
     hasAnchors: ANCHOR_EVERY_MS !== "",

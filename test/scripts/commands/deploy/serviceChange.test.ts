@@ -9,14 +9,14 @@ import { useDeployBed } from "./bed/deployBed.ts";
 const bed = await useDeployBed();
 
 /** Makes the bed's folder a service's repository, in which 1.1.0 makes a table private. */
-async function recordServiceReleases(): Promise<void> {
+async function recordServiceReleases(routes = ""): Promise<void> {
   const project = dirname(bed.record);
   writeManifest(project);
   writeFileSync(join(project, ".gitignore"), "deployment");
   runShell(project, "git init --quiet");
   const releases = (await readReleases(bed.record)).map((release, index) => {
     const code = `import { service, table, z } from "${resolve("node/src/framework/service.ts")}";
-      export default service("shop", { seats: table(z.string(), { private: ${index === 1} }) });`;
+      export default service("shop", { seats: table(z.string(), { private: ${index === 1} }) })${routes};`;
     writeFileSync(join(project, "service.ts"), code);
     const service = { name: "shop", packageHash: "00".repeat(32) };
     return { ...release, service, gitCommit: commitAll(project) };
@@ -36,4 +36,14 @@ test("an upgrade that makes a table private can be taken back only until it is f
   bed.world.badRelease = null;
   await bed.deployFully(["--release", "1.1.0"]);
   await bed.expectRefusal(["--release", "1.0.0"], "a private service stays private");
+});
+
+test("a service with a signedIn route is refused without SITES, before anything is paid", async () => {
+  await recordServiceReleases('.query("GET /me", { signedIn: true }, (c) => c.caller)');
+  await bed.reset({ members: 0 });
+  const args = [...bed.listCreationArguments(), "SERVICES=/app/service.ts"];
+  await bed.expectRefusal(args, "SITES is not set, so nobody could sign in and call GET /me");
+  const { code, stdout } = await bed.deploy([...args, "SITES=https://shop.example"]);
+  expect(code).toBe(0);
+  expect(stdout).toMatch(/Upload the files in \S+page to https:\/\/shop\.example/);
 });

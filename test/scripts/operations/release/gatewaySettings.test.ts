@@ -33,7 +33,14 @@ test("PROXY_PROTOCOL_FROM makes the gateway send headers to both ports of the no
   expect(file.manifest_version).toBe(2);
 });
 
-test("only PUBLIC_ROUTES publishes port 80, which then gets PROXY headers like the others", () => {
+test("SITES publishes port 80 once, with or without PUBLIC_ROUTES", () => {
+  for (const PUBLIC_ROUTES of ["", "GET /status"]) {
+    const { node } = render({ SITES: "https://app.example", PUBLIC_ROUTES });
+    expect(node.ports).toEqual(["8080:8080", "8181:8181", "80:8079"]);
+  }
+});
+
+test("PUBLIC_ROUTES publishes port 80, which then gets PROXY headers like the others", () => {
   expect(render({}).node.ports).toEqual(["8080:8080", "8181:8181"]);
   const { file, node } = render({
     PUBLIC_ROUTES: "GET /status",

@@ -50,6 +50,7 @@ const commonValues = {
   HEALTH_FILE: fc.constant("/run/health/status"),
   PROXY_PROTOCOL_FROM: fc.constant("10.0.0.0/8"),
   PUBLIC_ROUTES: fc.constant("GET /status,POST /increment"),
+  SITES: fc.constant("https://app.example"),
   SHARED_PORTS: fc.constant("cache:6379"),
 };
 const fullValues = {

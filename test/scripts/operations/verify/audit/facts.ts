@@ -45,6 +45,7 @@ export function createFacts({ contract, file, settings, lastMember, ...rest }: C
       hasClientAuthority: false,
       hasPublicLogs: false,
       publicRoutes: [],
+      sites: [],
       backupRecipients: ["age1a", "age1b"],
       hasAnchors: true,
       chainGraceMs: 259_200_000,

@@ -26,6 +26,7 @@ test("a cluster without a weakness has its facts listed, and no warning", () => 
       "apps are served for 3 days without the chain, and one host can hide a revocation at its member for that long",
     permissions: "always on",
     "public routes": "none",
+    sites: "none",
     backups: "can be opened with the key of age1a or age1b",
     anchor: "entry 45 of the log, 10 minutes ago",
   });
