@@ -17,8 +17,11 @@ export type RosterOptions = {
   readonly contract: string;
   /** An RPC endpoint of that chain, or several that must agree. The page's users can read these URLs. */
   readonly rpc: string | readonly string[];
-  /** For local clusters and rehearsals: the public URL of each member, by its endpoint in the contract. */
-  readonly memberUrls?: Readonly<Record<string, string>>;
+  /**
+   * For local clusters: the public URL of each member, by its endpoint in the contract. For rehearsals: one URL, in which
+   * `{host}` stands for the member's name at the gateway.
+   */
+  readonly memberUrls?: Readonly<Record<string, string>> | string;
 };
 
 /** At least one member. Wallets are in lower case. */
@@ -27,6 +30,7 @@ type Roster = readonly { readonly wallet: string; readonly url: string }[];
 /** Reads the contract first if the roster is older than `ageMsMax`. Rejects if no member may be called. */
 export type ReadRoster = (ageMsMax?: number) => Promise<Roster>;
 
+type FindUrl = (endpoint: string) => string | null;
 type Reading = { readonly roster: Roster; readonly readMs: number };
 
 const refreshMs = 60_000;
@@ -55,9 +59,7 @@ export function createRosterReader(options: RosterOptions): ReadRoster {
     throw new TypeError(`contract: expected an address, got ${JSON.stringify(contract)}`);
   const endpoints = [rpc].flat().map((url) => createEndpointReader(url, options));
   if (endpoints.length === 0) throw new TypeError("rpc: expected at least one URL");
-  const urls = new Map(
-    Object.entries(memberUrls).map(([from, url]) => [from, parseBaseUrl(url, "memberUrls")]),
-  );
+  const findUrl = createUrlFinder(memberUrls);
   let reading: Reading | null = null;
   let failure: { readonly error: unknown; readonly atMs: number } | null = null;
   let running: Promise<void> | null = null;
@@ -68,7 +70,7 @@ export function createRosterReader(options: RosterOptions): ReadRoster {
       const lists = await Promise.all(endpoints.map((readEndpoint) => readEndpoint()));
       // A valid list ends the grace of the previous one, even if no member can be taken from it.
       reading = null;
-      reading = { roster: selectMembers(lists, urls), readMs };
+      reading = { roster: selectMembers(lists, findUrl), readMs };
       failure = null;
     } catch (error) {
       failure = { error, atMs: Date.now() };
@@ -112,14 +114,14 @@ function isWithin(sinceMs: number, ageMsMax: number): boolean {
 /** The members that serve, according to one endpoint. */
 type List = readonly { readonly wallet: string; readonly endpoint: string }[];
 
-function selectMembers(lists: readonly List[], urls: ReadonlyMap<string, string>): Roster {
+function selectMembers(lists: readonly List[], findUrl: FindUrl): Roster {
   const agreed = lists.reduce((some, others) =>
     some.filter((one) =>
       others.some(({ wallet, endpoint }) => wallet === one.wallet && endpoint === one.endpoint),
     ),
   );
   const members = agreed.flatMap(({ wallet, endpoint }) => {
-    const url = urls.get(endpoint) ?? findPublicUrl(endpoint);
+    const url = findUrl(endpoint);
     return url === null ? [] : [{ wallet: wallet.toLowerCase(), url }];
   });
   if (members.length > 0) return members;
@@ -130,6 +132,18 @@ function selectMembers(lists: readonly List[], urls: ReadonlyMap<string, string>
   if (lists.some((list) => list.length > 0))
     throw new Error("rpc: the endpoints agree on no member");
   throw new Error("the contract lists no member that serves");
+}
+
+function createUrlFinder(memberUrls: NonNullable<RosterOptions["memberUrls"]>): FindUrl {
+  if (typeof memberUrls === "string")
+    return (endpoint) => {
+      const url = findPublicUrl(endpoint);
+      return url && parseBaseUrl(memberUrls.replace("{host}", new URL(url).hostname), "memberUrls");
+    };
+  const urls = new Map(
+    Object.entries(memberUrls).map(([from, url]) => [from, parseBaseUrl(url, "memberUrls")]),
+  );
+  return (endpoint) => urls.get(endpoint) ?? findPublicUrl(endpoint);
 }
 
 /** dstack's gateway ends TLS for a name without a port, and forwards it to that instance's public port. */

@@ -1,5 +1,5 @@
 /** The names and URLs of a local cluster's nodes and chain. */
-import { getChainPort, getNodePorts, getProviderPorts, host } from "./ports.ts";
+import { getChainPort, getNodePorts, getPagePort, getProviderPorts, host } from "./ports.ts";
 import type { ClusterRecord } from "./record.ts";
 
 /** The settings from which the nodes' URLs are derived. */
@@ -14,6 +14,16 @@ export function nodeUrl({ basePort, tls }: UrlSettings, number: number): string 
 
 export function localRpcUrl(basePort: number): string {
   return `http://${host}:${getChainPort(basePort)}`;
+}
+
+/** Passkeys refuse an IP address. */
+export function pageUrl(basePort: number): string {
+  return `http://localhost:${getPagePort(basePort)}`;
+}
+
+/** @returns the value of `SITES`, with the page that is served on this machine */
+export function withLocalSite(sites: string | undefined, basePort: number): string {
+  return [...new Set([...(sites ? sites.split(",") : []), pageUrl(basePort)])].join();
 }
 
 export function providerName(number: number): string {

@@ -9,7 +9,7 @@ export type NodePorts = {
   readonly number: number;
   readonly http: number;
   readonly peer: number;
-  /** For PUBLIC_ROUTES. */
+  /** For PUBLIC_ROUTES and SITES. */
   readonly public: number;
 };
 
@@ -25,6 +25,8 @@ export const nodeCountMax = 21;
 const peerOffset = 100;
 /** The ports below this offset belong to proxies, clones and sidecars. */
 export const publicOffset = 800;
+/** Above the public ports. */
+const pageOffset = 900;
 /** A node number is never reused, and each number has its own ports. */
 export const nodeNumberMax = peerOffset - 1;
 /** How long a block of ports stays reserved: long enough for a cluster to start listening on them. */
@@ -52,6 +54,10 @@ export function getChainPort(basePort: number): number {
 /** The port on which the simulator serves the collateral for verifying quotes. */
 export function getPccsPort(basePort: number): number {
   return basePort + pccsOffset;
+}
+
+export function getPagePort(basePort: number): number {
+  return Math.min(basePort + pageOffset, 65_535);
 }
 
 export function getProviderPorts(basePort: number): readonly number[] {

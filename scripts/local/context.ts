@@ -3,6 +3,7 @@
 import { mkdir, rm } from "node:fs/promises";
 import { StorageError } from "../../node/src/storage/faults.ts";
 import { lockDirectory } from "../../node/src/storage/lock.ts";
+import { withLocalSite } from "../clusterAccess/addresses.ts";
 import {
   createDirectories,
   createLayout,
@@ -12,6 +13,7 @@ import {
   removeTemporarySockets,
 } from "../clusterAccess/layout.ts";
 import {
+  getPagePort,
   getPorts,
   listPorts,
   listProviderPorts,
@@ -44,6 +46,8 @@ export type ClusterOptions = ClusterSettings & {
   readonly recoverFrom?: RestoreSource;
   /** Protocol settings for the nodes' environment, which replace their defaults. */
   readonly nodeEnvironment?: Readonly<Record<string, string>>;
+  /** Serves the web page in this folder, and adds its origin to `SITES`. */
+  readonly pageFolder?: string | undefined;
   /** Changes how a node's process is started, for example to add proxies or a preload. */
   readonly adaptNode?: AdaptNode;
   readonly onProviderCall?: OnProviderCall;
@@ -136,8 +140,15 @@ async function createContext(
   const { basePort = fresh ? existing?.basePort : undefined } = options;
   const plan = planCluster({ ...options, basePort }, fresh ? null : existing, layout);
   const ports = getPorts(plan.basePort, nodeNumbers(plan));
+  const pagePorts = options.pageFolder
+    ? [{ port: getPagePort(plan.basePort), purpose: "page" }]
+    : [];
   await requireFreePorts(
-    [...listPorts(ports), ...(plan.production ? listProviderPorts(plan.basePort) : [])],
+    [
+      ...listPorts(ports),
+      ...pagePorts,
+      ...(plan.production ? listProviderPorts(plan.basePort) : []),
+    ],
     "stop the process that listens there, or choose another --base-port",
   );
   if (fresh) removeData(layout);
@@ -147,7 +158,7 @@ async function createContext(
   await createDirectories(layout);
   const repaired = repairChainState(layout.chainState);
   if (repaired !== null) report(`chain: ${repaired}`);
-  const { ROOT_PASSWORD: givenHash } = { ...process.env, ...nodeEnvironment };
+  const { ROOT_PASSWORD: givenHash, SITES } = { ...process.env, ...nodeEnvironment };
   const root = plan.production && !givenHash ? await obtainRootPassword(layout) : null;
   const socketDir = await makeSocketDir(layout);
   const self = identifyProcess(process.pid);
@@ -172,7 +183,10 @@ async function createContext(
     supervisor,
     record,
     update,
-    nodeEnvironment,
+    // Without a page it stays the caller's object, which tests change between a node's starts.
+    nodeEnvironment: options.pageFolder
+      ? { ...nodeEnvironment, SITES: withLocalSite(SITES, plan.basePort) }
+      : nodeEnvironment,
     rootEnvironment: root === null ? {} : { ROOT_PASSWORD: root.hash },
     rootPassword: root?.password ?? null,
     adaptNode,

@@ -5,8 +5,15 @@
  */
 
 import { setImmediate } from "node:timers/promises";
-import { listRpcUrls, localRpcUrl, nodeName, nodeUrl } from "../clusterAccess/addresses.ts";
+import {
+  listRpcUrls,
+  localRpcUrl,
+  nodeName,
+  nodeUrl,
+  pageUrl,
+} from "../clusterAccess/addresses.ts";
 import { controlSocket, removeTemporarySockets } from "../clusterAccess/layout.ts";
+import { getNodePorts, host, nodeNumberMax } from "../clusterAccess/ports.ts";
 import { nodeNumbers } from "../clusterAccess/record.ts";
 import { describeError, StartError } from "../lib/failure.ts";
 import { startChainStateBackups } from "./chain/chainState.ts";
@@ -74,7 +81,7 @@ async function startProviders(
 
 async function startAll(
   context: Context,
-  { recoverFrom }: ClusterOptions,
+  { recoverFrom, pageFolder }: ClusterOptions,
   startingProviders: Promise<ProviderSet | null>,
   cleanups: Cleanup[],
   stop: () => Promise<void>,
@@ -114,8 +121,31 @@ async function startAll(
   const { faults } = cluster;
   const control = await openControl(controlSocket(record().socketDir), { changes, faults });
   cleanups.push(control.close, changes.close);
+  if (pageFolder !== undefined) cleanups.push(await startPage(context, pageFolder, deployment));
   changes.resume();
   return cluster;
+}
+
+async function startPage(
+  { record }: Context,
+  folder: string,
+  { chainId, contract }: Cluster["deployment"],
+): Promise<Cleanup> {
+  const { servePage } = await import("./pageServer.ts");
+  const { basePort } = record();
+  // An open page must also find the nodes that join later.
+  const urls = Array.from({ length: nodeNumberMax }, (_, position) => [
+    nodeUrl(record(), position + 1),
+    `http://${host}:${Math.min(getNodePorts(basePort, position + 1).public, 65_535)}`,
+  ]);
+  const addresses = { pageUrl: pageUrl(basePort), rpcUrl: localRpcUrl(basePort) };
+  return servePage({
+    folder,
+    chainId,
+    contract,
+    memberUrls: Object.fromEntries(urls),
+    ...addresses,
+  });
 }
 
 /**

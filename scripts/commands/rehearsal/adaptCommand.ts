@@ -4,6 +4,7 @@
  * shown that the command stays on the rehearsal's chain, and each command reports that it is in a rehearsal.
  */
 import { join, resolve, sep } from "node:path";
+import { withLocalSite } from "../../clusterAccess/addresses.ts";
 import { UsageError } from "../../lib/command.ts";
 import { shellWord } from "../../lib/shellWord.ts";
 import { printError } from "../../lib/terminal.ts";
@@ -42,6 +43,9 @@ export function adaptCommand(file: string, invocation: Invocation): readonly str
   const holders = new Map(Object.entries(rehearsal.holders));
   const signed = own.args.map((arg, at) => {
     if (arg === "--account") return "--unlocked";
+    // The rehearsal's page must outlast a change of the sites.
+    if (/^SITES=./.test(arg))
+      return `SITES=${withLocalSite(arg.slice("SITES=".length), rehearsal.basePort)}`;
     // Only the chain's own endpoint signs for that account, and a sidecar's advice names a provider.
     if (own.args[at - 1] === "--rpc" && own.args.includes("--account")) return rehearsal.rpc;
     return own.args[at - 1] === "--account" ? (holders.get(arg) ?? rehearsal.operator) : arg;

@@ -5,12 +5,15 @@ import { once } from "node:events";
 import { cp, mkdir, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { lockDirectory } from "../../../node/src/storage/lock.ts";
+import { pageUrl, withLocalSite } from "../../clusterAccess/addresses.ts";
 import { nodeCountMax } from "../../clusterAccess/ports.ts";
 import { rejectOnAbort } from "../../lab/bench/interruption.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
+import { findPageFolder } from "../../lib/pageFolder.ts";
 import { shellWord } from "../../lib/shellWord.ts";
 import { printLine } from "../../lib/terminal.ts";
+import { servePage } from "../../local/pageServer.ts";
 import { unusableValues } from "../../local/rehearsal/options.ts";
 import {
   type SimulatedProviders,
@@ -28,7 +31,7 @@ import {
   recordPlaceholderRelease,
 } from "../../operations/deploy/rehearse.ts";
 import { type ClusterValues, hasVariable } from "../../operations/release/appCompose.ts";
-import { findServiceProject } from "../../operations/release/project.ts";
+import { findServiceProject, serviceFile } from "../../operations/release/project.ts";
 import {
   isServiceOnCore,
   readReleases,
@@ -175,6 +178,7 @@ async function adaptOptions(
     );
   const { account: _, keystore: __, kmsRoot: ___, ...rest } = options;
   const releases = await copyReleases(options);
+  const { SITES } = options.values;
   return {
     ...rest,
     ...releases,
@@ -188,6 +192,7 @@ async function adaptOptions(
       ...(await choosePublicRoutes({ ...options, ...releases })),
       ...Object.fromEntries(Object.entries(options.values).filter(([name]) => !isUnusable(name))),
       ...values,
+      ...(findPage(options) !== null && { SITES: withLocalSite(SITES, providers.basePort) }),
     },
     rpc,
     kms,
@@ -201,6 +206,12 @@ async function adaptOptions(
     yes: true,
     wait: true,
   };
+}
+
+function findPage({ values: { SERVICES = "", SITES }, replay }: DeployOptions): string | null {
+  const project = findServiceProject();
+  if (replay !== undefined || SITES === "") return null;
+  return findPageFolder(project === null ? SERVICES : join(project.folder, serviceFile));
 }
 
 /** As in the guide, unless the release is older than the setting, or the counter may be missing. */
@@ -253,8 +264,18 @@ async function keepRehearsal(
   { document }: Result,
 ): Promise<string> {
   const { dir } = options;
-  const contract = (await readDeployment(dir))?.contract;
-  assert(contract != null);
+  const deployment = await readDeployment(dir);
+  assert(deployment?.contract != null);
+  const { chainId, contract } = deployment;
+  const folder = findPage(options);
+  const page = pageUrl(providers.basePort);
+  if (folder !== null) {
+    const { rpc: rpcUrl, gateway } = providers;
+    const memberUrls = page.replace("localhost", "{host}");
+    providers.onClose(
+      await servePage({ folder, pageUrl: page, rpcUrl, gateway, chainId, contract, memberUrls }),
+    );
+  }
   const publicUrl = (document as { publicUrls: readonly UrlTrial[] }).publicUrls[0]?.url;
   const curl = `curl --cacert ${shellWord(providers.gatewayCa)}`;
   const curls = publicUrl === undefined ? [] : formatCurlCommands(options, publicUrl, curl);
@@ -277,6 +298,7 @@ async function keepRehearsal(
   return [
     "",
     `The cluster ${contract} serves. This is a rehearsal, and it runs until Ctrl-C.`,
+    ...(folder === null ? [] : [`Page: ${page}`]),
     ...(curls.length === 0 ? [] : ["Call it from any terminal:", ...curls]),
     "In each other terminal, first run:",
     `  . ${shellWord(script)}`,

@@ -13,6 +13,7 @@ import { isBuildOutdated } from "../../lib/bundles.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { elapsed } from "../../lib/elapsed.ts";
 import { describeError } from "../../lib/failure.ts";
+import { findPageFolder } from "../../lib/pageFolder.ts";
 import { stopProgress, withProgress } from "../../lib/progress.ts";
 import { printLine } from "../../lib/terminal.ts";
 import type { Cluster } from "../../local/clusterType.ts";
@@ -103,6 +104,8 @@ async function run(options: StartOptions, context: RunContext): Promise<boolean>
   const { stopRequested, stopSignal, stopListening, stopHint, onServing } = context;
   const report = (line: string) => context.log(`${elapsed()} ${line}`);
   const { ANVIL: anvil, DOCKER_SOCKET: dockerSocket, CHECKPOINT_MS } = process.env;
+  const { SERVICES = "" } = process.env;
+  const pageFolder = findPageFolder(SERVICES) ?? undefined;
   // `app` and `verify` need a checkpoint, and would wait five seconds for the first.
   const nodeEnvironment = { CHECKPOINT_MS: CHECKPOINT_MS || "1000" };
   if (isBuildOutdated())
@@ -118,6 +121,7 @@ async function run(options: StartOptions, context: RunContext): Promise<boolean>
         ...clusterOptions,
         ...(watcher && { adaptNode: watcher.adaptNode }),
         nodeEnvironment,
+        pageFolder,
         copiesProgram: true,
       },
       stopSignal,
@@ -140,6 +144,7 @@ async function run(options: StartOptions, context: RunContext): Promise<boolean>
       stopHint,
       contracts,
       identities,
+      hasPage: pageFolder !== undefined,
       requiresToken: await requiresToken(cluster),
     };
     const document = { ...toDocument(cluster, contracts), owner };

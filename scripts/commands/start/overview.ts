@@ -1,9 +1,9 @@
 /** The text for users once the cluster runs: where everything runs, and what to try. */
 import { relative } from "node:path";
-import { providerName } from "../../clusterAccess/addresses.ts";
+import { pageUrl, providerName } from "../../clusterAccess/addresses.ts";
 import { attestationRoot } from "../../clusterAccess/layout.ts";
 import { getPccsPort, host, publicOffset } from "../../clusterAccess/ports.ts";
-import { readRecord } from "../../clusterAccess/record.ts";
+import { type ClusterRecord, readRecord } from "../../clusterAccess/record.ts";
 import { formatDataDirOption } from "../../clusterAccess/runningCluster.ts";
 import type { Contracts } from "../../contracts/contracts.ts";
 import { columns } from "../../lib/columns.ts";
@@ -19,13 +19,14 @@ export type OverviewDetails = {
   readonly contracts: Contracts;
   /** Whether permissions are on, so that every request needs a token. */
   readonly requiresToken: boolean;
+  readonly hasPage: boolean;
   /** Each node's identity, keyed by its URL. */
   readonly identities: ReadonlyMap<string, Identity>;
 };
 
 export function formatOverview(
   cluster: Cluster,
-  { owner, stopHint, contracts, requiresToken, identities }: OverviewDetails,
+  { owner, stopHint, contracts, requiresToken, identities, hasPage }: OverviewDetails,
 ): string {
   const { rpcUrl, deployment, layout } = cluster;
   const { SERVICES: services = "" } = process.env;
@@ -58,6 +59,7 @@ export function formatOverview(
   return [
     "",
     `Console: ${nodes[0]?.url}`,
+    ...(hasPage ? [`Page: ${pageUrl(requireRecord(cluster).basePort)}`] : []),
     ...describePublicUrl(nodes[0]),
     "",
     ...columns(rows).map((line) => `  ${line}`),
@@ -132,11 +134,16 @@ function productionCommands({ production, rootPassword, layout }: Cluster): read
 }
 
 /** The trust settings with which clients check the simulator's quotes. */
-function readTrustSettings({ layout }: Cluster): { readonly root: string; readonly pccs: string } {
-  const record = readRecord(layout.record);
-  if (record === null) throw new Error(`${layout.record} no longer exists`);
+function readTrustSettings(cluster: Cluster): { readonly root: string; readonly pccs: string } {
+  const record = requireRecord(cluster);
   const pccs = `http://${host}:${getPccsPort(record.basePort)}`;
   return { root: attestationRoot(record.socketDir), pccs };
+}
+
+function requireRecord({ layout }: Cluster): ClusterRecord {
+  const record = readRecord(layout.record);
+  if (record === null) throw new Error(`${layout.record} no longer exists`);
+  return record;
 }
 
 /** The nodes that have not left the cluster. */

@@ -21,6 +21,8 @@ export function findForeignUrl(
   if (chains.some((url) => ![rpc, ...providers].includes(URL.parse(url)?.origin ?? "")))
     return `which has its own chain: expected ${rpc}, or its providers ${providers.join()}, in --rpc and RPC_URLS`;
   const remote = args
+    // Members only compare these origins, and never call them.
+    .filter((arg) => !arg.startsWith("SITES="))
     .flatMap((arg) => arg.split(/[,;|](?=\W?https?:)/i))
     .flatMap((arg) => arg.match(/(?:^https?:|(?:https?|postgres(?:ql)?):\/\/)[^,\s]+/gi) ?? [])
     .flatMap((text) => URL.parse(text) ?? [])

@@ -70,6 +70,7 @@ export type SimulatedProviders = {
   readonly conditions: PhalaConditions;
   /** @throws Error without MinIO */
   startBucket(): Promise<Bucket>;
+  onClose(cleanup: () => void): void;
   /** Leaves no process and no disk behind. */
   close(): Promise<void>;
 };
@@ -191,6 +192,7 @@ export async function startSimulatedProviders(
       conditions,
       // No sidecar of a rehearsal uses this port.
       startBucket: () => startBucket(processes, join(scratch, "s3"), getSidecarPort(basePort, 1)),
+      onClose: (cleanup) => void cleanups.push(cleanup),
       close,
     };
   } catch (error) {

@@ -52,6 +52,7 @@ test.each([
     "deploy --phala --account me --dir next",
     "--phala --unlocked OPERATOR --dir next --root ROOT --kms 0xKMS --wait --share-machines PCCS_URL=PCCS",
   ],
+  ["deploy SITES=https://a.example", "SITES=https://a.example,http://localhost:900"],
   ["guardian --account=me", "--unlocked OPERATOR"],
   ["leave --account bob", "--unlocked BOB"],
   ["workload --rpc http://127.0.0.1:466/1 --account me", `--rpc ${rpc} --unlocked OPERATOR`],
