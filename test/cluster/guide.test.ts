@@ -1,6 +1,6 @@
 /**
- * Follows docs/services.md as printed, from a packed package and outside the checkout. The rehearsal stands in for the
- * cloud. `test/containers/serviceImage.test.ts` builds the real image.
+ * Follows docs/services.md and docs/pages.md as printed, from a packed package and outside the checkout. The rehearsal
+ * stands in for the cloud. `test/containers/serviceImage.test.ts` builds the real image.
  */
 import { execFile } from "node:child_process";
 import { randomUUID } from "node:crypto";
@@ -12,25 +12,31 @@ import { join } from "node:path";
 import { text as readBody } from "node:stream/consumers";
 import { setTimeout as pause } from "node:timers/promises";
 import { promisify } from "node:util";
-import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { buildReservationMs, findBasePort } from "../../scripts/clusterAccess/ports.ts";
 import { shellWord } from "../../scripts/lib/shellWord.ts";
 import { isCoreRun } from "../levels/levels.ts";
 import { launchBrowser, noBrowser } from "../support/browser.ts";
 import { sharedFolder } from "../support/folders.ts";
-import { patienceMs } from "../support/patience.ts";
-import { listenLocally } from "../support/servers.ts";
+import { patience, patienceMs } from "../support/patience.ts";
 import { gitIdentity } from "../support/serviceProject.ts";
+import { readGatewayRecord, recordGateway } from "./guides/gatewayRecord.ts";
+import { openPage, type PageUser } from "./guides/pageUser.ts";
 import { openTerminal, type Terminal } from "./guides/terminals.ts";
 
-const blocks = [
-  ...readFileSync("docs/services.md", "utf8").matchAll(/^```(\w+)\n(.*?)^```$/gms),
-].map(([, language = "", text = ""]) => ({ language, text }));
-const unused = new Set(blocks);
+function readBlocks(guide: string) {
+  const matches = readFileSync(`docs/${guide}.md`, "utf8").matchAll(/^ *```(\w+)\n(.*?)^ *```$/gms);
+  return [...matches].map(([, language = "", text = ""]) => ({ language, text }));
+}
+
+/** A step that both guides print is taken once. */
+const blocks = new Map(["services", "pages"].flatMap(readBlocks).map((each) => [each.text, each]));
+const unused = new Set(blocks.values());
 const folder = sharedFolder();
 const [tool, project] = [join(folder, "tool"), join(folder, "my-service")];
 const basePort = await findBasePort(4, buildReservationMs);
 const connectPort = await findBasePort(1, buildReservationMs);
+const plainSeat = randomUUID();
 const apiKey = "key-for-the-mail-server";
 const stepMs = 900_000;
 const terminals: Terminal[] = [];
@@ -68,7 +74,10 @@ function open(commands: string, cwd = project, setup = ""): Terminal {
 
 const openInRehearsal = (commands: string, setup = "") =>
   open(commands, project, `. deployment/rehearsal/enter.sh\n${setup}`);
-const saveService = (code: string) => writeFileSync(join(project, "service.ts"), code);
+const saveService = (code: string) => writeFileSync(join(project, "rooms.ts"), code);
+const gatewayRecord = join(folder, "gateway");
+const pageLine = /^Page: (\S+)\n/m;
+const browser = noBrowser ? null : await launchBrowser();
 
 beforeAll(async () => {
   await promisify(execFile)("npm", ["pack", "--pack-destination", folder]);
@@ -80,14 +89,20 @@ beforeAll(async () => {
 
 afterAll(async () => {
   for (const terminal of terminals.toReversed()) await terminal.pressCtrlC();
+  await browser?.close();
 }, stepMs);
 
 let firstVersion = "";
 
-test("`new` has written the guide's ten lines, and their test passes", async () => {
+test("`new` has written the guide's service and page of 35 lines, and their test passes", async () => {
+  const files = ["service.ts", "page/index.html"].map((path) =>
+    readFileSync(join(project, path), "utf8"),
+  );
+  expect(files).toEqual([take("ts", "signedIn"), take("html", "passkey")]);
+  expect(files.join("").trimEnd().split("\n")).toHaveLength(35);
   firstVersion = take("ts", "seats");
-  expect(readFileSync(join(project, "service.ts"), "utf8")).toBe(firstVersion);
-  expect(firstVersion.trimEnd().split("\n")).toHaveLength(10);
+  saveService(firstVersion);
+  await open(take("sh", ">>service.ts")).ended;
   expect(await open(take("sh", "npm test")).ended).toMatch(/ pass 1$/m);
 });
 
@@ -99,10 +114,20 @@ test("the project has the files that the guide to monitoring names", () => {
     expect(readFileSync(join(project, path), "utf8")).toBe(readFileSync(path, "utf8"));
 });
 
-test("a local cluster serves it", async () => {
+test("a local cluster serves it, and its page", async () => {
   const cluster = open(take("sh", "--watch"));
   await cluster.waitFor(/Ctrl-C stops/);
   expect(await open(take("sh", ":8081")).ended).toBe(take("json", "Ada").trim());
+  expect(cluster.output()).toContain(take("text", "Page:").replace("8981", `${basePort + 900}`));
+  if (browser !== null) {
+    const [, url = ""] = await cluster.waitFor(pageLine);
+    await using user = await openPage(browser, url);
+    await user.signIn("#join");
+    await user.save("A local note");
+    await using withoutKey = await openPage(browser, url, { hasPrf: false });
+    await withoutKey.page.click("#join");
+    await expect.poll(() => withoutKey.read("#notice"), patience).toMatch(/cannot derive a key/);
+  }
   await cluster.pressCtrlC();
 });
 
@@ -182,11 +207,52 @@ async function shipUnderLoad(code: string, version: string): Promise<void> {
   expect(acknowledged.length).toBeGreaterThan(countBefore);
 }
 
-test("version 0.1.0 is shipped, and serves without the optional services", async () => {
-  await open(take("sh", "npm run rehearse")).waitFor(/enter\.sh/);
+/** Prints the command of each member's process. */
+const listPrograms = `curl -s "$(jq -r .machinesUrl "$DSTACK_CLUSTER_REHEARSAL")" | jq '.[].pid' | xargs -n1 ps -ww -o args= -p`;
+const users: PageUser[] = [];
+/** What the gateway must never see. */
+const planted = new Set(["/notes"]);
+
+/** Each user's page must show exactly that user's notes. */
+async function saveNotes(): Promise<void> {
+  for (const user of users) {
+    const text = randomUUID();
+    await user.save(text);
+    for (const secret of [text, ...(await user.listSecrets())]) planted.add(secret);
+  }
+  for (const user of users) await user.expectOwnNotes();
+}
+
+test("in a rehearsal, two users of the page see only their own notes, also after the leader is killed", async () => {
+  const recorder = `export NODE_OPTIONS=--import=${shellWord(recordGateway(gatewayRecord))}`;
+  const rehearsal = open(take("sh", "npm run rehearse"), project, recorder);
+  await rehearsal.waitFor(/enter\.sh/);
+  const [, url = ""] = await rehearsal.waitFor(pageLine);
+  if (browser !== null) users.push(await openPage(browser, url), await openPage(browser, url));
+  for (const user of users) await user.signIn("#join");
+  await saveNotes();
+  const [kill = "", heal = ""] = take("sh", "fault kill").split("\n");
+  await openInRehearsal(kill).ended;
+  await saveNotes();
+  await openInRehearsal(heal).ended;
+});
+
+test("version 0.1.0 is shipped under the open pages, and runs the core image's program", async () => {
   await open(take("sh", "git init")).ended;
   await openInRehearsal("test -f compose/monitoring/rules.yaml").ended;
-  await openInRehearsal(take("sh", "release --build") + take("sh", "--members 3")).ended;
+  const deploy = take("sh", "--members 3");
+  // The guide for pages has the same command, without the public routes.
+  expect(deploy).toContain(take("sh", "--members 3").trimEnd());
+  const output = await openInRehearsal(take("sh", "release --build") + deploy).ended;
+  expect(output).toContain(take("text", "Upload").trimEnd());
+  expect(output).toMatch(/^ +sites +https:\/\/notes\.example, http:\/\/localhost:\d+;/m);
+  const page = await openInRehearsal(
+    "cmp deployment/page/index.html ../../page/index.html && ls deployment/page",
+  ).ended;
+  expect(page).toBe("cluster.json\ndstack-cluster.js\nindex.html\n");
+  const programs = await openInRehearsal(listPrograms).ended;
+  expect(programs.match(/\/core-\w+\/package\/dist\/node\/src\/main\.js$/gm)).toHaveLength(3);
+  await saveNotes();
   openInRehearsal(take("sh", "cluster connect"));
   await expect
     .poll(async () => (await call("/health", { headers: {} })).status, { timeout: patienceMs })
@@ -200,30 +266,9 @@ test("version 0.1.0 is shipped, and serves without the optional services", async
   load = keepReserving();
 });
 
-test.skipIf(noBrowser)("a web page of another origin watches and reserves seats", async () => {
-  const url = (await openInRehearsal('echo "$PUBLIC_URL"').ended).trim();
-  const html = take("html", "fetch").replace("PUBLIC_URL", url);
-  const site = createServer((_, response) =>
-    response.setHeader("content-type", "text/html").end(html),
-  );
-  const browser = await launchBrowser();
-  onTestFinished(() => browser.close());
-  // The rehearsal's gateway has its own certificate authority.
-  const page = await browser.newPage({ ignoreHTTPSErrors: true });
-  await page.goto(`http://127.0.0.1:${await listenLocally(site)}`);
-  await expect.poll(() => page.textContent("#seats"), { timeout: patienceMs }).toMatch(/Bob.*Cy/s);
-  expect(await reserve("Di")).toBe(true);
-  await expect
-    .poll(() => page.textContent("#seats"), { timeout: patienceMs })
-    .toMatch(/"changes".*"Di"/);
-  // Its headers make the browser ask first.
-  const init = {
-    method: "PUT",
-    headers: { "content-type": "application/json", "idempotency-key": randomUUID() },
-    body: '{"guest":"Flo"}',
-  };
-  const write = `fetch("${url}/seats/f6", ${JSON.stringify(init)}).then(({ status }) => status)`;
-  expect([await page.evaluate(write), await page.evaluate(write)]).toEqual([204, 204]);
+test("anyone can reserve a seat under the public URL, beside the pages", async () => {
+  const calls = `curl -fsS -X PUT "$PUBLIC_URL/seats/${plainSeat}" -d '{"guest": "Cy"}'; curl -fsS "$PUBLIC_URL/seats"`;
+  expect(await openInRehearsal(calls).ended).toMatch(/"Bob"/);
 });
 
 test("a route that the service lacks is refused before anything is paid", async () => {
@@ -273,7 +318,7 @@ test("version 0.4.0 hangs, and going back loses no acknowledged command", async 
   // Like an endless loop, but it leaves the processor to other tests.
   const hang =
     'await 0; if (guest === "Eve") Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);';
-  const good = readFileSync(join(project, "service.ts"), "utf8");
+  const good = readFileSync(join(project, "rooms.ts"), "utf8");
   await shipUnderLoad(good.replace("const headers", `${hang}\nconst headers`), "0.4.0");
   // The hang may swallow the response, so only the members' silence shows that a reservation has arrived.
   async function provokeAndCountSilent(): Promise<number | undefined> {
@@ -296,7 +341,46 @@ test("version 0.4.0 hangs, and going back loses no acknowledged command", async 
   await expect.poll(() => mailedGuests, { timeout: patienceMs }).toContain("Eve");
 });
 
-test("every block of the guide was used, and the rehearsal recorded no release in the project", async () => {
-  expect([...unused].filter(({ language }) => !noBrowser || language !== "html")).toEqual([]);
+test.skipIf(noBrowser)(
+  "the pages report a total loss, and show the backup's notes after a recovery",
+  async () => {
+    const find = (guide: string, part: string) =>
+      readBlocks(guide).find(({ text }) => text.includes(part))?.text ?? expect.unreachable();
+    await saveNotes();
+    await openInRehearsal(find("backup", "backup today.backup")).ended;
+    for (const user of users) await user.save("Lost with the machines");
+    await openInRehearsal("sh deployment/break-cloud.sh machines").ended;
+    for (const user of users)
+      await expect.poll(() => user.read("#notice"), patience).toBe("Reconnecting…");
+    await openInRehearsal(find("recover", "--recover"), "BACKUP=today.backup").ended;
+    for (const user of users) {
+      user.notes.pop();
+      await user.expectOwnNotes();
+      expect(await user.read("#notice")).toBe("");
+    }
+    await saveNotes();
+    // The passkey leads to the same account again.
+    for (const user of users) {
+      await user.page.click("#leave");
+      await expect.poll(() => user.read("#user"), patience).toBe("Not signed in");
+      await user.signIn("#enter");
+    }
+    await saveNotes();
+  },
+);
+
+test.skipIf(noBrowser)("the gateway has seen a plain call, and nothing of the pages' calls", () => {
+  const seen = readGatewayRecord(gatewayRecord);
+  expect(seen).toContain(`PUT /seats/${plainSeat}`);
+  expect(seen).toContain(`"${plainSeat}":{"guest":"Cy"}`);
+  expect(seen).toContain("POST /sealed");
+  expect(planted.size).toBeGreaterThan(20);
+  expect([...planted].filter((text) => seen.toLowerCase().includes(text.toLowerCase()))).toEqual(
+    [],
+  );
+});
+
+test("every block of the guides was used, and the rehearsal recorded no release in the project", async () => {
+  expect([...unused]).toEqual([]);
   expect(await open("git status --porcelain").ended).toBe("");
 });

@@ -11,7 +11,7 @@ import { openProject } from "./project.ts";
 
 const readme = readFileSync("README.md", "utf8");
 const blocks = [...readme.matchAll(/^```(?:sh|ts)\n(.*?)^```$/gms)].map(([, text = ""]) => text);
-const [start = "", calls = "", create = "", code = "", rehearse = "", publicCalls = ""] = blocks;
+const [start = "", calls = "", create = "", code = "", rehearse = ""] = blocks;
 const [startCompose = "", startProcesses = ""] = start.split(/ +# or, .*?: /);
 
 const folder = sharedFolder();
@@ -50,7 +50,7 @@ afterAll(async () => {
 });
 
 test("the README has no other commands, except for the tests, which .ci/run runs", () => {
-  expect(blocks).toHaveLength(6);
+  expect(blocks).toHaveLength(5);
   const inText = readme.match(/(?<=`)(npm|npx|docker|curl) [^`]*(?=`(?!`))/g);
   expect(inText).toEqual([startCompose, "npm ci && npm test"]);
   expect(readFileSync(".ci/run", "utf8")).toMatch(/step npm test.*step npm ci/s);
@@ -74,12 +74,12 @@ test("npm starts the same without Docker", async () => {
   await useCounter(open(clone, `${startProcesses.trim()} -- --base-port ${basePort}`));
 });
 
-test("a new service responds under the public URL of a rehearsal, within ten commands", async () => {
-  expect(`${create}${rehearse}${publicCalls}`.match(/\n|&&/g)?.length).toBeLessThanOrEqual(10);
+test("a rehearsal serves the page of a new service, within ten commands", async () => {
+  expect(`${create}${rehearse}`.match(/\n|&&/g)?.length).toBeLessThanOrEqual(10);
   await open(clone, create).ended;
   expect(readFileSync(join(service, "service.ts"), "utf8")).toBe(code);
-  await open(service, rehearse).waitFor(/enter\.sh/);
-  const [, shown = ""] = /# (\{.*)/.exec(publicCalls) ?? [];
-  expect(await open(service, publicCalls).ended).toContain(shown);
-  expect(shown).toContain("Ada");
+  const [, url = ""] = await open(service, rehearse).waitFor(/^Page: (\S+)\n/m);
+  const page = await (await fetch(url)).text();
+  expect(page).toContain("openCluster");
+  expect(readme).toContain(`of ${page.trimEnd().split("\n").length} lines`);
 });

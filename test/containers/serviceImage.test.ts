@@ -59,7 +59,10 @@ beforeAll(async () => {
   await addPackage("scripted", "");
   const routes =
     'import ms from "ms";\nexport const clock = service("clock", {}).query("GET /minute", {}, () => ms(60_000));\n';
-  appendFileSync(join(project, "service.ts"), routes);
+  const seats = `export const rooms = service("rooms", { seats: table(z.object({ guest: z.string() })) })
+    .watch("GET /seats", (c) => c.seats)
+    .command("PUT /seats/:seat", { body: z.object({ guest: z.string() }) }, (c) => c.seats.set(c.params.seat, c.body));\n`;
+  appendFileSync(join(project, "service.ts"), routes + seats);
   const manifest = join(project, "package.json");
   writeFileSync(manifest, `\uFEFF${readFileSync(manifest, "utf8")}`);
   for (const path of ["web", ".tools"]) {

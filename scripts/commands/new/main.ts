@@ -1,6 +1,6 @@
 /** Creates a repository for a service from the files in `template/`. */
 import { cp, lstat, mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
-import { basename, join, resolve } from "node:path";
+import { basename, join, relative, resolve } from "node:path";
 import { isServiceName } from "../../../node/src/framework/builder.ts";
 import { services } from "../../../node/src/services/registry.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
@@ -32,7 +32,7 @@ export async function main(args: readonly string[]): Promise<Result> {
     `  cd ${shellWord(folderArgument)}`,
     "  npm install",
     "  npm test",
-    "  npm start          # runs it on three local members",
+    "  npm start          # runs it on three local members, and serves its page",
     "  npm run rehearse   # deploys it to a simulated cloud",
   ].join("\n");
   const files = (await readdir(folder)).toSorted();
@@ -73,7 +73,10 @@ async function writeTemplate(folder: string, name: string): Promise<void> {
   const tarballName = await packOwnPackage(folder);
   const manifest = JSON.stringify(await buildManifest(name, tarballName), null, 2);
   await writeFile(join(folder, "package.json"), `${manifest}\n`);
-  for (const file of await readdir(template)) {
+  await mkdir(join(folder, "page"));
+  for (const entry of await readdir(template, { recursive: true, withFileTypes: true })) {
+    if (!entry.isFile()) continue;
+    const file = relative(template, join(entry.parentPath, entry.name));
     const text = await readFile(join(template, file), "utf8");
     // npm leaves a .gitignore out of packages.
     const target = file === "gitignore" ? ".gitignore" : file;

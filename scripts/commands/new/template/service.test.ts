@@ -3,12 +3,15 @@ import { test } from "node:test";
 import { inMemory } from "dstack-cluster/testing";
 import service from "./service.ts";
 
-const params = { seat: "a1" };
+const note = { params: { id: "1" }, body: { text: "Buy milk" } };
 
-test("a seat is reserved once, also when the leader changes", () => {
+test("users see only their own notes, also when the leader changes", () => {
   const cluster = inMemory([service]);
-  equal(cluster.call("PUT /seats/:seat", { params, body: { guest: "Ada" } }).status, 204);
+  const ada = cluster.signIn("0xada");
+  const bob = cluster.signIn("0xb0b");
+  equal(cluster.call("PUT /notes/:id", { ...note, caller: ada }).status, 204);
   cluster.killLeader();
-  equal(cluster.call("PUT /seats/:seat", { params, body: { guest: "Bob" } }).status, 409);
-  deepEqual(cluster.call("GET /seats").body, { a1: { guest: "Ada" } });
+  deepEqual(cluster.call("GET /notes", { caller: ada }).body, { 1: { text: "Buy milk" } });
+  deepEqual(cluster.call("GET /notes", { caller: bob }).body, {});
+  equal(cluster.call("GET /notes").status, 401);
 });

@@ -1,10 +1,9 @@
 import { service, table, z } from "dstack-cluster/service";
 
-const reservation = z.object({ guest: z.string().min(1).max(100) });
+const note = z.object({ text: z.string().max(500) });
 
-export default service("my-service", { seats: table(reservation) })
-  .watch("GET /seats", ({ seats }) => seats)
-  .command("PUT /seats/:seat", { body: reservation }, ({ seats, params, body, refuse }) => {
-    if (seats.has(params.seat)) refuse(409, "seat.taken");
-    seats.set(params.seat, body);
+export default service("my-service", { notes: table(note, { private: true }) })
+  .watch("GET /notes", ({ notes, caller }) => notes.under(caller), { signedIn: true })
+  .command("PUT /notes/:id", { body: note, signedIn: true }, ({ notes, caller, params, body }) => {
+    notes.under(caller).set(params.id, body);
   });
