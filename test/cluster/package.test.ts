@@ -157,6 +157,7 @@ test("the package has the examples of private state", async () => {
     "auction.ts",
     "bid.js",
     "bot.py",
+    "vault",
     "vault.ts",
   ]);
 });

@@ -1,19 +1,29 @@
 /** Root and the hosts of all members try to get a fourth guess at the example vault. The tests continue one history. */
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { createClient } from "../../node/client/index.ts";
+import { publicOffset } from "../../scripts/clusterAccess/ports.ts";
 import { anyKey } from "../../scripts/clusterAccess/tls.ts";
 import { createTransport } from "../../scripts/clusterAccess/transport.ts";
 import { localVerifyOptions } from "../../scripts/commands/shared/verifyOptions.ts";
 import type * as example from "../../scripts/examples/privateState/vault.ts";
+import { servePage } from "../../scripts/local/pageServer.ts";
 import { verifyMembers } from "../../scripts/operations/connect/verified.ts";
 import { rpc } from "../support/anvil.ts";
+import { launchBrowser, noBrowser } from "../support/browser.ts";
 import { sharedFolder } from "../support/folders.ts";
+import { freePort } from "../support/processes.ts";
 import { vaultPath } from "../support/vaultExample.ts";
 import { callAsRoot, patience, runAsRoot, waitForNewestVersion } from "./privateData/clients.ts";
 import { useHosts } from "./rollbacks/hosts.ts";
 
-const nodeEnvironment = { SERVICES: vaultPath, ANCHOR_EVERY_MS: "3600000", COLD_START: "all" };
+const pageUrl = `http://localhost:${await freePort()}`;
+const nodeEnvironment = {
+  SITES: pageUrl,
+  SERVICES: vaultPath,
+  ANCHOR_EVERY_MS: "3600000",
+  COLD_START: "all",
+};
 const { cluster, listEndpoints, signalAll, copyDisks, startFrom, withClones } =
   useHosts(nodeEnvironment);
 const { fetch: fetchMember } = createTransport({ pin: anyKey });
@@ -50,6 +60,38 @@ test(
     await runCommand("backup", backupFile);
     const { ticket } = await guess("4711", connect({ oblivious: true }));
     expect(await redeem(ticket)).toEqual({ secret: "swordfish" });
+  },
+  testMs,
+);
+
+test.skipIf(noBrowser)(
+  "the vault's page stores a secret, and shows it only for the right PIN",
+  async () => {
+    const urls = cluster.nodes.map(({ url }, position) => [
+      listEndpoints()[position],
+      `http://127.0.0.1:${Number(new URL(url).port) + publicOffset}`,
+    ]);
+    const { chainId, contract } = cluster.deployment;
+    const site = { folder: vaultPath.replace(/\.ts$/, ""), pageUrl, rpcUrl: cluster.rpcUrl };
+    onTestFinished(
+      await servePage({ ...site, chainId, contract, memberUrls: Object.fromEntries(urls) }),
+    );
+    await using browser = await launchBrowser();
+    const page = await browser.newPage();
+    const expectNotice = (text: string) =>
+      expect.poll(() => page.textContent("#notice"), patience).toContain(text);
+    await page.goto(pageUrl);
+    await expectNotice("Store a secret");
+    await page.fill("#secret", "marlin");
+    for (const [pin, button, notice] of [
+      ["1234", "#store", "Stored"],
+      ["4321", "#unlock", "Wrong PIN. Tries left: 2"],
+      ["1234", "#unlock", "The secret is: marlin"],
+    ] as const) {
+      await page.fill("#pin", pin);
+      await page.click(button);
+      await expectNotice(notice);
+    }
   },
   testMs,
 );

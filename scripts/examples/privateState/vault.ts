@@ -10,7 +10,7 @@ export default service("vault", {
   vaults: table(vault.extend({ triesLeft: z.int() }), { private: true }),
   guesses: table(guess.extend({ name: z.string() }), { private: true }),
 })
-  .command("PUT /vaults/:name", { body: vault, anchored: 0 }, (c) => {
+  .command("PUT /vaults/:name", { body: vault, open: true, anchored: 0 }, (c) => {
     if (c.vaults.has(c.params.name)) c.refuse(409, "vault.exists");
     c.vaults.set(c.params.name, { ...c.body, triesLeft: 3 });
   })

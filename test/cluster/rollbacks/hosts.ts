@@ -55,6 +55,7 @@ export function useHosts(nodeEnvironment: Readonly<Record<string, string>>) {
       DATA_DIR: getCopy(name, position),
       HTTP_PORT: `${await freePort()}`,
       PEER_PORT: `${await freePort()}`,
+      PUBLIC_PORT: `${await freePort()}`,
     };
     const command = { ...original, env, logFile: cluster.layout.log(`clone${position + 1}`) };
     const clone = await run(command);

@@ -134,7 +134,7 @@ test("a command that cannot be anchored is refused before it runs", async () => 
   expectProblem(await sign("?forward=false"), "request.invalid", "expected true");
   contract.canPay = false;
   expectProblem(await sign(), "request.tooMany", "reserve for elections");
-  expect((await leader.request("PUT /vaults/x", { pin: "1234", secret: "" })).status).toBe(401);
+  expect((await leader.request("DELETE /deeds/x")).status).toBe(401);
   contract.anchorsOneLog = null;
   expectProblem(await sign(), "node.unavailable", "cannot read the contract");
   contract.anchorsOneLog = false;
