@@ -21,12 +21,12 @@ export async function checkServiceChange(
 ): Promise<Findings> {
   const inspect = (release: Release) => inspectServices(config, release, record);
   const [before, after] = await Promise.all([inspect(change.from), inspect(change.to)]);
-  const skip = (failure: string) => ({
-    refusals: [],
-    warnings: [`the changes of the service's tables are not checked, because ${failure}`],
-  });
-  if ("failure" in before) return skip(before.failure);
-  if ("failure" in after) return skip(after.failure);
+  if ("failure" in after) return { refusals: [after.failure], warnings: [] };
+  // The new release may be the repair. If it does not fit the data, the members refuse its calls and keep the rows.
+  if ("failure" in before) {
+    const warning = `the changes of the service's tables are not checked, because ${before.failure}`;
+    return { refusals: [], warnings: [warning] };
+  }
   const refusals = after.services.flatMap((service) => {
     const former = before.services.find(({ name }) => name === service.name);
     const problems = former === undefined ? [] : listProblems(former, service, change);

@@ -36,6 +36,12 @@ test("an upgrade that makes a table private can be taken back only until it is f
   bed.world.badRelease = null;
   await bed.deployFully(["--release", "1.1.0"]);
   await bed.expectRefusal(["--release", "1.0.0"], "a private service stays private");
+
+  const [first = expect.fail(), ...later] = await readReleases(bed.record);
+  writeFileSync(join(dirname(bed.record), "service.ts"), 'throw new Error("a mistake");');
+  const broken = { ...first, gitCommit: commitAll(dirname(bed.record)) };
+  await writeReleases(bed.record, [broken, ...later]);
+  await bed.expectRefusal(["--release", "1.0.0"], "cannot be loaded: a mistake");
 });
 
 test("a service with a signedIn route is refused without SITES, before anything is paid", async () => {
