@@ -214,7 +214,7 @@ groups:
         annotations:
           summary: "{{ $labels.owner }} has used {{ $value | humanizePercentage }} of its share of the store"
           description: At its share, only this owner's writes are refused. The command dstack-cluster shares shows what it stores, and raises the share.
-      # Callers without a login have used 70 % of [their share of the store](docs/reference/capacity.md#what-clients-can-store). New workers
+      # Callers without a login have used 70 % of [their share of the store](docs/reference/capacity.md#what-clients-can-store). Their writes
       # are refused at 75 %.
       - alert: AnonymousShareFull
         expr: dstack_cluster_store_anonymous_bytes / dstack_cluster_store_anonymous_quota_bytes > 0.7 and etcd_server_is_leader == 1
@@ -222,7 +222,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Callers without a login have nearly used up their share of the store
-          description: New workers may be refused. Free the share with POST /@cluster/reclaim, or raise STORE_ANONYMOUS_QUOTA.
+          description: Visitors and new workers may be refused. Free the share with POST /@cluster/reclaim, or raise STORE_ANONYMOUS_QUOTA.
       # An effect of a service was started more than five minutes ago, and [keeps failing](docs/reference/health.md#failing-effects).
       - alert: EffectFailing
         expr: max by (service, effect) (dstack_cluster_effects_failing_age_seconds) > 300

@@ -233,7 +233,7 @@ tests:
           - exp_labels: { severity: warning, instance: node1 }
             exp_annotations:
               summary: Callers without a login have nearly used up their share of the store
-              description: New workers may be refused. Free the share with POST /@cluster/reclaim, or raise STORE_ANONYMOUS_QUOTA.
+              description: Visitors and new workers may be refused. Free the share with POST /@cluster/reclaim, or raise STORE_ANONYMOUS_QUOTA.
   - interval: 1m
     input_series:
       - {

@@ -681,7 +681,7 @@ export const variables = {
     group: "disk",
     description:
       "The part of the memory quota that [callers without a login](docs/reference/capacity.md#what-clients-can-store) can fill with rows, timers and effects.",
-    whenUnset: "a tenth of the memory quota",
+    whenUnset: "a sixth of the memory quota",
     setBy: "operator",
     threat: threats.refusedWrites,
   },

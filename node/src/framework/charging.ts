@@ -7,6 +7,7 @@
  */
 
 import {
+  anonymousOpenFraction,
   type Charges,
   computeCharges,
   measureAnonymousShare,
@@ -33,9 +34,9 @@ import { TemporaryRefusal } from "./refusal.ts";
 import { fieldKey } from "./tables.ts";
 
 /** How much of the anonymous share may be in use after a command. */
-const usedFractionMax = { share: 0.75, reserve: 1 } as const;
+const usedFractionMax = { share: anonymousOpenFraction, reserve: 1 } as const;
 /** A service may use this fraction of the anonymous share, even if other services have filled it. */
-const ownFractionMin = 0.25;
+const ownFractionMin = 0.125;
 /** By what factor a share may be exceeded where a command cannot be refused at the share itself. */
 const ceilingFactor = 1.5;
 
@@ -178,6 +179,6 @@ function requireAnonymousRoom(
   const need = addedBytes === null ? "may store more" : `would store ${addedBytes}`;
   const detail =
     `this ${need} bytes, and callers without a login have used ${liveBytes} of the ${bytesMax} that are open to this call: ` +
-    "log in to the store, try again later, or ask the operator to free their share of the store";
+    "ask the operator to free their share of the store, or to raise STORE_ANONYMOUS_QUOTA";
   throw new TemporaryRefusal(409, "anonymous.full", { detail });
 }

@@ -2,8 +2,8 @@
  * The share of the memory quota for the rows, timers and effects that callers without a login cause.
  *
  * Such a caller's command is charged for the bytes by which it makes each key grow. The charge is an internal key of
- * its own, which is deleted with the key that it names. The share's use is the sum of all charges, including the memory
- * that they take themselves.
+ * its own, which is deleted with the key that it names. The share's use is the sum of all charges, and each counts for at
+ * least the memory that it takes itself. So the rows and their charges together take at most twice the share.
  *
  * A charge outlives its key if that is deleted through etcd's API. Stores of earlier releases may hold further charges
  * without a key. `reviewCharges` finds both kinds.
@@ -21,6 +21,9 @@ import { findServiceName, type Tenant, toPrivatePrefix, toServiceKeys } from "./
 import { readFullShare } from "./owners/shares.ts";
 import type { Quota, ShareUsage } from "./quota.ts";
 import type { Transaction } from "./transaction.ts";
+
+/** The part of the share that is open to every call. The rest is kept for registered workers and for timers. */
+export const anonymousOpenFraction = 0.75;
 
 /** Charges reviewed per log entry. */
 const reviewedMax = { count: 1_000, keyBytes: 1_048_576 };
@@ -143,7 +146,8 @@ function measureKey({ get }: Transaction, { space, key }: Location): number {
 }
 
 function weighCharge(chargeKey: Bytes, amount: number): number {
-  return amount === 0 ? 0 : amount + versionBytes + chargeKey.length + String(amount).length;
+  const ownBytes = versionBytes + chargeKey.length + String(amount).length;
+  return amount === 0 ? 0 : Math.max(amount, ownBytes);
 }
 
 export function toChargeKey({ space, key }: Location): Bytes {

@@ -27,7 +27,9 @@ export async function checkShares(
     doubtful(
       owner,
       `has used ${Math.max(...own.map(({ percent }) => percent))} % of its share of the store`,
-      "`dstack-cluster shares` shows what it stores, and can raise the share",
+      owner === "anonymous"
+        ? "callers without a login, and users of pages, are refused at 75 %: raise STORE_ANONYMOUS_QUOTA on every member"
+        : "`dstack-cluster shares` shows what it stores, and can raise the share",
     ),
   );
   for (const { owner, scope } of reports[0]?.unfinishedDrops ?? []) {

@@ -41,13 +41,15 @@ export function createShareMonitor({ reportShares, nowMs, count, log }: ShareMon
       if (nowMs() < nextCheckMs) return;
       nextCheckMs = nowMs() + checkEveryMs;
       const reports = reportShares().filter(isWatched);
-      for (const { owner } of reports) if (exported.size < ownersMax) exported.add(owner);
+      // The anonymous share has metrics of its own.
+      for (const { owner } of reports)
+        if (exported.size < ownersMax && owner !== "anonymous") exported.add(owner);
       for (const owner of warned)
         if (!reports.some((each) => each.owner === owner)) warned.delete(owner);
       add(previous, -1);
       previous = reports.filter(({ owner }) => exported.has(owner));
       add(previous, 1);
-      previous.forEach(warnOnce);
+      [...previous, ...reports.filter(({ owner }) => owner === "anonymous")].forEach(warnOnce);
     },
   };
 }

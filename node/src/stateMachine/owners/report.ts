@@ -1,6 +1,6 @@
 /** Each owner's use of the memory quota, as root, the metrics and the log report it. */
 
-import { measureAnonymousShare } from "../anonymousShare.ts";
+import { anonymousOpenFraction, measureAnonymousShare } from "../anonymousShare.ts";
 import { type DropScope, listUnfinishedDrops } from "./dropRecord.ts";
 import { readAccount } from "./ledger.ts";
 import { isTenant, type Owner, type RowGroup } from "./rowKinds.ts";
@@ -38,12 +38,12 @@ export function reportShares(context: StoreWithQuota): readonly ShareReport[] {
   });
 }
 
-/** The other owners have alerts of their own, or make room by themselves. */
+/** The other owners make room by themselves, or are limited only by the whole store. */
 export function isWatched({ owner, limit }: ShareReport): boolean {
-  return isTenant(owner) || (owner === "clients" && limit !== null);
+  return isTenant(owner) || owner === "anonymous" || (owner === "clients" && limit !== null);
 }
 
-/** The alert ShareNearlyFull has the same limit. */
-export function isNearlyFull({ usedBytes, shareBytes }: ShareReport): boolean {
-  return usedBytes > 0.8 * shareBytes;
+/** The alerts ShareNearlyFull and AnonymousShareFull warn at these limits or later. */
+export function isNearlyFull({ owner, usedBytes, shareBytes }: ShareReport): boolean {
+  return usedBytes > 0.8 * shareBytes * (owner === "anonymous" ? anonymousOpenFraction : 1);
 }

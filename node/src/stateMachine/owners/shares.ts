@@ -31,7 +31,8 @@ const defaultShares = {
   tenant: 0.25,
   responses: 0.25,
   "anonymous-responses": 0.05,
-  anonymous: 0.1,
+  // Less than a tenant's, so that strangers cannot fill a service that also has users with a login.
+  anonymous: 1 / 6,
 } as const;
 /** The least that other owners can reduce a tenant's share to. */
 export const tenantShareMin = 1 / 64;
