@@ -189,11 +189,19 @@ function formatRawResponse({ status, type, headers, body }: HttpResponse): strin
   ].join("\r\n");
 }
 
-/** @throws ListenError */
-export async function listen(server: Server, host: string, port: number): Promise<void> {
+/**
+ * @param backlog how many connections may wait to be accepted
+ * @throws ListenError
+ */
+export async function listen(
+  server: Server,
+  host: string,
+  port: number,
+  backlog = 511,
+): Promise<void> {
   const address = `${host}:${port}`;
   try {
-    server.listen({ host, port });
+    server.listen({ host, port, backlog });
     await once(server, "listening");
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;

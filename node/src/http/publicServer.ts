@@ -89,7 +89,8 @@ export function servePublicRoutes(
 
   async function setListening(isWanted: boolean): Promise<void> {
     if (isWanted === server.listening) return;
-    if (isWanted) await listen(server, options.host, port);
+    // After a failover, all watches of another member arrive at once.
+    if (isWanted) await listen(server, options.host, port, connectionsMax);
     else {
       closeWaiting();
       await close(server, options.drainMs, () => server.closeAllConnections());

@@ -26,8 +26,8 @@ export function createStreamLimit(streamsMax: number, log: Log): AdmitStream {
 
 export type TakeTurn = <Result>(work: () => Promise<Result>) => Promise<Result>;
 
-/** Sending an event takes about 0.1 ms. */
-const streamsPerTurn = 64;
+/** Sending an event takes about 0.15 ms. Turns must be short, because Node.js accepts one connection in each. */
+const streamsPerTurn = 16;
 
 /**
  * Lets only a few streams work in each turn of the event loop. Otherwise one change would queue thousands of them ahead of

@@ -1,7 +1,9 @@
 import { expect, test } from "vitest";
+import { service, table, z } from "../../../../node/src/framework/service.ts";
 import { createApp } from "../../../../node/src/http/app.ts";
 import { inBothCases } from "../../../../node/src/http/routes/snakeCaseResponses.ts";
 import { services } from "../../../../node/src/services/registry.ts";
+import { loneStore } from "../../../support/loneStore.ts";
 import { fixture } from "../fixture.ts";
 
 test("camelCase fields get a snake_case copy at every depth, and no field is replaced", () => {
@@ -36,3 +38,23 @@ test.each(["/api/v1/workers/stats/overview", "/api/idle-compute/stats"])(
     expect((await sendRequest(true, "HEAD")).status).toBe(200);
   },
 );
+
+test("a stream's state gets snake_case names, even if it has many pieces", async () => {
+  const own = [
+    service("benchmark", { runs: table(z.object({ longText: z.string() })) })
+      .watch("GET /runs", ({ runs }) => runs)
+      .command("POST /runs", ({ runs }) => {
+        for (const id of "abc") runs.set(id, { longText: id.repeat(20_000) });
+      }),
+  ];
+  const store = loneStore({}, own);
+  const app = createApp({ ...fixture({ store }), services: own, aliases: [], hasSnakeCase: true });
+  await app.request("/runs", { method: "POST" });
+  const { body } = await app.request("/runs", { headers: { accept: "text/event-stream" } });
+  const reader = body?.getReader() ?? expect.unreachable();
+  const [, data = ""] = Buffer.from((await reader.read()).value ?? [])
+    .toString()
+    .split("data: ");
+  await reader.cancel();
+  expect(JSON.parse(data).rows.c.long_text).toHaveLength(20_000);
+});

@@ -14,11 +14,14 @@ const rows = z.record(z.string(), z.string().nullable());
 const writes = z.object({ rooms: rows, texts: rows, board: rows }).partial();
 type Writes = z.input<typeof writes>;
 
+/** How often handlers have run, and rows have been parsed. The schema refuses the row `rejected`. */
+type Probe = { handlers: number; rows: number; rejected?: string };
+
 /** `rooms` has each user's room. Only members of the room "staff" may read `board`. */
-function createChat(counts: { handlers: number; rows: number }, isPrivate: boolean) {
-  const counted = z.string().refine(() => {
-    counts.rows += 1;
-    return true;
+function createChat(probe: Probe, isPrivate: boolean) {
+  const counted = z.string().refine((text) => {
+    probe.rows += 1;
+    return text !== probe.rejected;
   });
   const tables = {
     rooms: table(z.string()),
@@ -34,11 +37,11 @@ function createChat(counts: { handlers: number; rows: number }, isPrivate: boole
     })
     .command("POST /erase", (c) => c.eraseHistory())
     .watch("GET /texts", ({ texts }) => {
-      counts.handlers += 1;
+      probe.handlers += 1;
       return texts;
     })
     .watch("GET /room/:user", ({ rooms, texts, params, refuse }) => {
-      counts.handlers += 1;
+      probe.handlers += 1;
       return texts.under(rooms.get(params.user) ?? refuse(403, "room.none"));
     })
     .watch("GET /link/:room", ({ texts, params }) => texts.under(params.room))
@@ -66,9 +69,9 @@ function setUp({
   ...overrides
 }: Partial<NodeApi> & { isPrivate?: boolean } = {}) {
   holdTimeouts();
-  const counts = { handlers: 0, rows: 0 };
+  const probe: Probe = { handlers: 0, rows: 0 };
   const clock = { nowMs: 0 };
-  const services = [createChat(counts, isPrivate)];
+  const services = [createChat(probe, isPrivate)];
   const store = loneStore({}, services);
   const app = createApp({
     ...fixture({ store, timeMs: () => clock.nowMs, ...overrides }),
@@ -117,7 +120,7 @@ function setUp({
     const stream = await watch(path, lastEventId);
     return { ...stream, first: (await stream.next()) as Event };
   }
-  return { counts, clock, store, post, write: (body: Writes) => post("/write", body), watch, open };
+  return { probe, clock, store, post, write: (body: Writes) => post("/write", body), watch, open };
 }
 
 const state = (rows: object) => ({ kind: "state", id: expect.any(String), rows });
@@ -270,34 +273,34 @@ test("writes to other tables do not delay a heartbeat, and an unhealthy member e
 });
 
 test("a write runs only the handlers of the streams that it concerns", async () => {
-  const { write, open, counts } = setUp();
+  const { write, open, probe } = setUp();
   const users = Object.keys(fill(100, "user"));
   await write({ rooms: Object.fromEntries(users.map((user) => [user, user])) });
   const streams = await Promise.all(users.map((user) => open(`/room/${user}`)));
   const events = streams.map((stream) => stream.next());
-  counts.handlers = 0;
+  probe.handlers = 0;
   await write({ board: { 1: "a" }, rooms: { other: "a" }, texts: { "other/1": "a" } });
   await write({ texts: { "u1/1": "a" } });
   await write({ rooms: { u2: null } });
   expect([await events[1], await events[2]]).toEqual([change("1", "a"), "end"]);
-  expect(counts.handlers).toBe(2);
+  expect(probe.handlers).toBe(2);
 });
 
 test("all streams share the encoding of a state and of a change, while other tables change", async () => {
-  const { write, open, counts } = setUp();
+  const { write, open, probe } = setUp();
   await write({ texts: fill(50, "a".repeat(1_000)) });
-  counts.rows = 0;
+  probe.rows = 0;
   const streams = [];
   for (let nth = 0; nth < 30; nth += 1) {
     streams.push(await open("/texts"));
     await write({ board: { 1: `${nth}` } });
   }
-  expect(counts.rows).toBe(50);
+  expect(probe.rows).toBe(50);
   await write({ texts: { b: "new" } });
-  counts.rows = 0;
+  probe.rows = 0;
   for (const event of await Promise.all(streams.map((stream) => stream.next())))
     expect(event).toEqual(change("b", "new"));
-  expect(counts.rows).toBe(1);
+  expect(probe.rows).toBe(1);
 });
 
 test("a shared state is never stale", async () => {
@@ -314,39 +317,39 @@ test("a shared state is never stale", async () => {
 });
 
 test("many streams take turns, so that a call need not wait for all of them", async () => {
-  const { write, open, counts } = setUp();
+  const { write, open, probe } = setUp();
   const streams = await Promise.all(Array.from({ length: 300 }, () => open("/texts")));
   const events = streams.map((stream) => stream.next());
-  counts.handlers = 0;
+  probe.handlers = 0;
   const runsByTurn = [];
   await write({ texts: { a: "1" } });
-  for (let seen = 0; seen < 300; seen = counts.handlers) {
+  for (let seen = 0; seen < 300; seen = probe.handlers) {
     await nextTurn();
-    runsByTurn.push(counts.handlers - seen);
+    runsByTurn.push(probe.handlers - seen);
   }
   await Promise.all(events);
-  expect(Math.max(...runsByTurn)).toBeLessThanOrEqual(128);
+  expect(Math.max(...runsByTurn)).toBeLessThanOrEqual(32);
 });
 
 test("a client that reads nothing costs no work, and later gets every change in order", async () => {
-  const { write, open, counts } = setUp();
+  const { write, open, probe } = setUp();
   const stream = await open("/texts");
-  counts.handlers = 0;
+  probe.handlers = 0;
   const texts = Array.from({ length: 200 }, (_, nth) => String(nth).padEnd(1_000));
   for (const text of texts) await write({ texts: { a: text } });
-  expect(counts.handlers).toBe(0);
+  expect(probe.handlers).toBe(0);
   expect((await stream.readPiece())?.length).toBeLessThan(20_000);
   for (const text of texts) expect(await stream.next()).toEqual(change("a", text));
 });
 
 test("a table beyond the limit of a query is sent in small pieces, as it was at one revision", async () => {
-  const { write, watch, counts } = setUp();
+  const { write, watch, probe } = setUp();
   const parts = [..."abcdefghijklmnopqrstuv"].map((letter) => fill(100, letter.repeat(10_000)));
   for (const texts of parts) await write({ texts });
-  counts.rows = 0;
+  probe.rows = 0;
   const stream = await watch("/texts");
   await stream.readPiece();
-  expect(counts.rows).toBe(2);
+  expect(probe.rows).toBe(2);
   await write({ texts: { v0: null } });
   const { rows = {} } = (await stream.next()) as Event;
   expect([Object.keys(rows).length, Object.hasOwn(rows, "v0")]).toEqual([2_200, true]);
@@ -362,4 +365,15 @@ test("a stream ends if its state is compacted before the client has read it", as
     collectCompacted(stored, { ...at, compacted: at.data }),
   );
   expect(await stream.next()).toBe("end");
+});
+
+test("a change that the schema rejects is replaced by the whole state", async () => {
+  const { write, open, probe } = setUp();
+  const stream = await open("/texts");
+  await write({ texts: { a: "bad" } });
+  await write({ texts: { a: "good" } });
+  probe.rejected = "bad";
+  expect(await stream.next()).toEqual(state({ a: "good" }));
+  await write({ texts: { a: "next" } });
+  expect(await stream.next()).toEqual(change("a", "next"));
 });
