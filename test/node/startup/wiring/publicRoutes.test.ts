@@ -184,6 +184,7 @@ test("a browser's stream over the rate limit is told when to return, and counts 
   const response = await fetch(`${url}/items`, { headers: asEventSource });
   expect({ status: response.status, text: await response.text() }).toEqual(retryStream);
   expect(response.headers.get("content-type")).toBe("text/event-stream");
+  await node.request("GET /status");
   expect(await node.request("GET /items", undefined, { headers: asEventSource })).toMatchObject(
     retryStream,
   );
@@ -243,7 +244,7 @@ test.each(["", "none"])(
   },
 );
 
-test("X-Forwarded-For changes no limit, and both ports share one", async () => {
+test("X-Forwarded-For changes no limit, and visitors do not use up the client port's", async () => {
   const { bed, node, request } = await servePublic({
     RATE_LIMIT: "1",
     TRUSTED_PROXIES: "127.0.0.1",
@@ -252,7 +253,7 @@ test("X-Forwarded-For changes no limit, and both ports share one", async () => {
   const from = (client: string) => ({ headers: { "x-forwarded-for": client } });
   expect((await request("GET /status", undefined, from("192.0.2.1"))).status).toBe(200);
   expect((await request("GET /status", undefined, from("192.0.2.2"))).status).toBe(429);
-  expect((await node.request("GET /status")).status).toBe(429);
+  expect((await node.request("GET /status")).status).toBe(200);
 });
 
 test("the gateway's network must name each client, and gains no right by that", async () => {
