@@ -33,15 +33,23 @@ function rejectWrite(): never {
   throw new Error("a query cannot write: expected a command");
 }
 
-/** @param reads gets the keys that are read */
+/** A query is large if it reads more than this. Each row counts for `rowBytes` more than its value. */
+const smallBytesMax = 262_144;
+const rowBytes = 100;
+
+/** @param reads gets the keys that are read. @param onLarge called for each row from then on, and may throw */
 export function createReadOnlyCells(
   { data }: Store,
   revisions: Moment,
   reads: Interval[] | null = null,
+  onLarge?: () => void,
 ): WritableCells {
   let bytes = 0;
+  let rowCount = 0;
   const countBytes = (value: Bytes | null): Bytes => {
     bytes += value?.length ?? 0;
+    rowCount += 1;
+    if (bytes + rowCount * rowBytes > smallBytesMax) onLarge?.();
     if (bytes <= rangeBytesMax) return value ?? toBytes("");
     const detail = `a query reads at most ${rangeBytesMax} bytes: expected one that asks for less`;
     return refuse(413, "query.tooLarge", { detail });
