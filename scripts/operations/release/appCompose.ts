@@ -88,7 +88,7 @@ export function buildTemplate(
  */
 export function findValueProblems(values: ClusterValues): readonly string[] {
   const misplacedProblems = Object.keys(values).flatMap((name) => {
-    const remedy = "expected it in the environment of its machine";
+    const remedy = "expected it in the member's .env file, or exported before `deploy`";
     if (hostSettableVariables.includes(name))
       return [`${name}: differs for each member; ${remedy}`];
     return containerVariables.includes(name) || name === "MEASURED_SERVICE"

@@ -122,7 +122,7 @@ test("a value is refused if a node would refuse it, or if its variable cannot be
     "COLDSTART: unknown variable; did you mean COLD_START?",
   ]);
   expect(findValueProblems({ ...cluster, ENDPOINT: "https://a", DATA_DIR: "/x" })).toEqual([
-    "ENDPOINT: differs for each member; expected it in the environment of its machine",
+    "ENDPOINT: differs for each member; expected it in the member's .env file, or exported before `deploy`",
     "DATA_DIR: fixed by the rest of the compose file",
   ]);
 });
