@@ -141,9 +141,11 @@ const faults = [
 test.each(faults.slice(0, isCoreRun ? 1 : undefined))(
   "the rehearsal fails before any release exists if the service ends with %s",
   async (line, reason) => {
-    saveService(`${firstVersion}${line}\n`);
+    const file = join(project, "service.ts");
+    const good = readFileSync(file, "utf8");
+    writeFileSync(file, `${good}${line}\n`);
     const failure = await open("npm run rehearse").ended.catch((error: Error) => error);
-    saveService(firstVersion);
+    writeFileSync(file, good);
     expect(failure).toHaveProperty("message", expect.stringContaining(reason));
     expect(`${failure}`).not.toContain("Verified");
   },
