@@ -16,7 +16,7 @@ function checkService(source: string, publicRoutes: readonly string[]) {
   const config: Partial<Config> = {
     publicRoutes,
     services: ["/app/service.ts"],
-    sites: [],
+    sites: ["https://shop.example"],
     servicesOn: [],
     servicesOff: [],
   };
