@@ -52,7 +52,8 @@ export async function openCluster(options: RosterOptions): Promise<PageCluster> 
     discover: () => undefined,
     send: createSealedSender(options, readRoster, members),
     token: () => undefined,
-    timeoutMs: 30_000,
+    // With the life of a ticket, this stays within the time for which members protect an idempotency key.
+    timeoutMs: 20_000,
     onceTimeoutMs: 65_000,
   };
   const { service, readCaller, signIn, signOut } = createSignIn(connection, options);

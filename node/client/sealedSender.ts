@@ -11,22 +11,31 @@ import * as Signature from "ox/Signature";
 import { memberWord } from "../src/framework/memberWord.ts";
 import { sealCall } from "../src/sealed/call.ts";
 import { type KeyConfig, readKeyConfig, sealedBytesMax } from "../src/sealed/encapsulation.ts";
-import { keyStatementText, type SealedKey, sealedKeyPurpose } from "../src/sealed/keyStatement.ts";
+import {
+  keyStatementText,
+  type SealedOffer,
+  sealedKeyPurpose,
+  ticketField,
+} from "../src/sealed/keyStatement.ts";
 import { describeError, RelayError } from "./errors.ts";
 import type { Members } from "./members.ts";
-import { parseRetryAfterMs, readProblem, tooLargeResponse } from "./problem.ts";
+import { parseRetryAfterMs, tooLargeResponse } from "./problem.ts";
 import type { Send } from "./retries.ts";
 import type { ReadRoster, RosterOptions } from "./roster.ts";
 import { takeStreamSlot } from "./streamSlots.ts";
 import { runUntilAborted } from "./timeout.ts";
 
-type Key = { readonly wallet: string; readonly config: KeyConfig };
+type Key = { readonly wallet: string; readonly config: KeyConfig; readonly ticket: string };
 
 const keyTimeoutMs = 5_000;
 /** After a failure the contract is read sooner, because the members may have been replaced. */
 const refreshAfterFailureMs = 10_000;
 /** The gateway's `Retry-After` must not stop a page for good. */
 const backoffMsMax = 10_000;
+const hints: Readonly<Record<number, string>> = {
+  403: ": the cluster's SITES may lack this page's origin",
+  404: ": the cluster may have no SITES, or a release before 0.8.0",
+};
 const outerInit = { cache: "no-store", credentials: "omit", redirect: "error" } as const;
 
 export function createSealedSender(
@@ -66,7 +75,8 @@ export function createSealedSender(
     let isSent = false;
     let backoffMs: number | undefined;
     try {
-      const { wallet, config } = await findKey(url, method === "GET", signal);
+      const { wallet, config, ticket } = await findKey(url, method === "GET", signal);
+      if (fields.has("idempotency-key")) fields.set(ticketField, ticket);
       const content = new TextEncoder().encode(typeof body === "string" ? body : "");
       const call = await sealCall(config, { method, path, fields: [...fields], body: content });
       if (call.sealed.length > sealedBytesMax) return tooLargeResponse(call.sealed.length);
@@ -97,18 +107,34 @@ export function createSealedSender(
 async function fetchKey(options: RosterOptions, url: string, outer: AbortSignal): Promise<Key> {
   const signal = AbortSignal.any([outer, AbortSignal.timeout(keyTimeoutMs)]);
   const response = await fetch(`${url}/sealed`, { ...outerInit, signal });
-  if (!response.ok) {
-    const { status, title, detail = title } = await readProblem(response);
-    throw new Error(`expected a key, got the status ${status}: ${detail}`);
+  // A page shows this error, so it must not have the gateway's words.
+  if (!response.ok)
+    throw new Error(
+      `expected a key, got the status ${response.status}${hints[response.status] ?? ""}`,
+    );
+  try {
+    return readOffer(options, (await response.json()) as SealedOffer);
+  } catch {
+    signal.throwIfAborted();
+    throw new Error("expected a signed key");
   }
-  const { member, config, signature } = (await response.json()) as SealedKey;
+}
+
+function readOffer(
+  options: RosterOptions,
+  { member, config, signature, ticket }: SealedOffer,
+): Key {
   const contract = options.contract.toLowerCase();
   const text = keyStatementText({ chainId: options.chainId, contract, member, config });
   const wallet = Secp256k1.recoverAddress({
     payload: PersonalMessage.getSignPayload(Hex.fromString(memberWord(sealedKeyPurpose, text))),
     signature: Signature.fromHex(signature as Hex.Hex),
   });
-  return { wallet: wallet.toLowerCase(), config: readKeyConfig(Hex.toBytes(`0x${config}`)) };
+  return {
+    wallet: wallet.toLowerCase(),
+    config: readKeyConfig(Hex.toBytes(`0x${config}`)),
+    ticket: encodeURIComponent(ticket),
+  };
 }
 
 /** Fails the stream as soon as `check` fails, and frees the connection however the stream ends. */

@@ -26,9 +26,9 @@ export function createSignIn(connection: Connection, chain: Chain) {
     readCaller: () => decodeSession(store.read() ?? "")?.address ?? null,
     async signIn(signer: Signer): Promise<void> {
       const route = `GET ${sessionPath}`;
-      const { issuedMs, index } = (await callAs(page, undefined, route)) as SessionStart;
+      const { issuedMs, index, stamp } = (await callAs(page, undefined, route)) as SessionStart;
       const address = signer.address.toLowerCase();
-      const unsigned = { site: location.origin, address, issuedMs, index };
+      const unsigned = { site: location.origin, address, issuedMs, index, stamp };
       const signature = (await signer.sign(formatSessionText(chain, unsigned))).toLowerCase();
       const token = encodeSession({ ...unsigned, signature });
       // A site that the cluster does not list, or a contract's wallet, fails here instead of at the first call.

@@ -2,27 +2,24 @@
 import { hexToBytes } from "@noble/hashes/utils.js";
 import { type SealedCall, sealCall } from "../../node/src/sealed/call.ts";
 import { type KeyConfig, readKeyConfig } from "../../node/src/sealed/encapsulation.ts";
-import type { SealedKey } from "../../node/src/sealed/keyStatement.ts";
+import { type SealedOffer, ticketField } from "../../node/src/sealed/keyStatement.ts";
 
+type Offer = KeyConfig & { readonly ticket: string };
 type Content = {
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string | undefined;
 };
 
 /** @param url a member's public port */
-export async function fetchSealedKey(url: string): Promise<KeyConfig> {
-  const { config } = (await (await fetch(`${url}/sealed`)).json()) as SealedKey;
-  return readKeyConfig(hexToBytes(config));
+export async function fetchSealedKey(url: string): Promise<Offer> {
+  const { config, ticket } = (await (await fetch(`${url}/sealed`)).json()) as SealedOffer;
+  return { ...readKeyConfig(hexToBytes(config)), ticket };
 }
 
 /** @param route such as `GET /notes` */
-export function sealRoute(
-  key: KeyConfig,
-  route: string,
-  content: Content = {},
-): Promise<SealedCall> {
+export function sealRoute(key: Offer, route: string, content: Content = {}): Promise<SealedCall> {
   const [method = "", path = ""] = route.split(" ");
-  const fields = Object.entries(content.headers ?? {});
+  const fields = Object.entries({ [ticketField]: key.ticket, ...content.headers });
   return sealCall(key, { method, path, fields, body: new TextEncoder().encode(content.body) });
 }
 

@@ -13,7 +13,7 @@ export function createVisitor(name: string) {
     signText: (message: string) => account.signMessage({ message }),
     async signSession(
       chain: Parameters<typeof formatSessionText>[0],
-      fields: Pick<Session, "issuedMs" | "index"> & Partial<Session>,
+      fields: Pick<Session, "issuedMs" | "index" | "stamp"> & Partial<Session>,
     ): Promise<string> {
       const session = { site, address, ...fields };
       const signature = await account.signMessage({ message: formatSessionText(chain, session) });

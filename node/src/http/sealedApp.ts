@@ -5,11 +5,13 @@
 import { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { getErrorMessage, quoted } from "../errors.ts";
+import { CallError } from "../runtime/calls/calls.ts";
 import type { Count } from "../runtime/ports.ts";
 import { headBytesMax, isHeadWithin, readRequest } from "../sealed/binaryHttp.ts";
+import { ticketField } from "../sealed/keyStatement.ts";
 import { sessionPath } from "../sealed/session.ts";
 import { createApp, handleError } from "./app.ts";
-import { createSessionCheck, readSessionStart } from "./auth/sessions.ts";
+import { createSessionCheck, type GetSecrets, readSessionStart } from "./auth/sessions.ts";
 import { getClientNetwork } from "./clientAddress.ts";
 import { refuseAnchored } from "./etcd/anchored/header.ts";
 import { RequestError } from "./message/problem.ts";
@@ -37,13 +39,15 @@ const pageRoutes: RouteFilter = {
   },
 };
 
-export function createSealedApp(options: AppOptions) {
+type Checks = { isFresh(ticket: string): boolean; readonly getSecrets: GetSecrets };
+
+export function createSealedApp(options: AppOptions, { isFresh, getSecrets }: Checks) {
   // Anyone can read the metrics, so a count for each route would reveal what a page has just called.
   const count: Count = (name, ...rest) => {
     if (name !== "http_requests_total") options.count(name, ...rest);
   };
   const app = createApp({ ...options, count }, pageRoutes);
-  const checkSession = createSessionCheck(options.service, options.sites ?? []);
+  const checkSession = createSessionCheck(options.service, getSecrets, options.sites ?? []);
 
   /** @param signal aborted if the page disconnects */
   return async (bytes: Uint8Array, socket: Socket, signal: AbortSignal): Promise<InnerResponse> => {
@@ -52,6 +56,13 @@ export function createSealedApp(options: AppOptions) {
       // Routes set headers on this response. It is never sent, so the gateway cannot see them.
       const outgoing = new ServerResponse(incoming);
       assignRequestId(incoming, outgoing);
+      if (
+        request.headers.has("idempotency-key") &&
+        !isFresh(request.headers.get(ticketField) ?? "")
+      ) {
+        const reason = `the call has taken too long to arrive: expected a new ticket from GET ${sealedPath}`;
+        throw new CallError({ code: "node.unavailable", reason }, reason);
+      }
       const token = incoming.headers.authorization;
       const requester = {
         address: getClientNetwork(incoming),
@@ -61,7 +72,7 @@ export function createSealedApp(options: AppOptions) {
       const visitor = token === undefined ? undefined : await checkSession(token, requester);
       const response =
         request.method === "GET" && incoming.url === sessionPath
-          ? Response.json(await readSessionStart(options.service))
+          ? Response.json(await readSessionStart(options.service, getSecrets))
           : await app.fetch(request, { incoming, outgoing, visitor });
       return { head: response, body: readBody(response, signal) };
     } catch (error) {

@@ -17,6 +17,7 @@ import { chunkedResponseType, openChunkedRequest } from "../sealed/chunks.ts";
 import { type Exchange, sealedBytesMax } from "../sealed/encapsulation.ts";
 import { createKeyRing } from "../sealed/keyRing.ts";
 import { sealedKeyPurpose } from "../sealed/keyStatement.ts";
+import { createTickets } from "../sealed/tickets.ts";
 import { handleError } from "./app.ts";
 import { getClientNetwork } from "./clientAddress.ts";
 import type { ListenerOptions } from "./listener.ts";
@@ -53,7 +54,11 @@ export function createSealedServer(options: AppOptions & ListenerOptions): Seale
   const { service, count, log } = options;
   const ring = createKeyRing(() => performance.now(), openChunkedRequest);
   const signer = { ...defineService("sealed", {}), name: sealedKeyPurpose };
-  const serveInner = createSealedApp(options);
+  const tickets = createTickets(() => performance.now());
+  const serveInner = createSealedApp(options, {
+    isFresh: tickets.isFresh,
+    getSecrets: () => service.getServiceContext(signer),
+  });
   const queue = createFairQueue(waitingMax);
   const budget = createCommandBudget();
   let sliceEndsMs = 0;
@@ -66,7 +71,7 @@ export function createSealedServer(options: AppOptions & ListenerOptions): Seale
 
   async function sendKey(response: ServerResponse): Promise<void> {
     const key = await ring.statement(service.getServiceContext(signer));
-    writeResponse(response, jsonResponse(key), noStore);
+    writeResponse(response, jsonResponse({ ...key, ticket: tickets.issue() }), noStore);
   }
 
   async function serveCall(response: ServerResponse, connections: Connections): Promise<void> {

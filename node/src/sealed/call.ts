@@ -104,7 +104,7 @@ export async function* sealResponse(
   yield await seal(concatBytes(unsent, new Uint8Array(zeros)), true);
 }
 
-/** A comment can only follow a whole line. */
+/** A comment can only follow a whole line. A watch pads the pieces of a long line by itself. */
 function padEvents(events: Uint8Array): Uint8Array {
   if (events.at(-1) !== "\n".charCodeAt(0)) return events;
   const comment = `:${" ".repeat(measurePadding(events.length + 2, eventBytesMin))}\n`;

@@ -35,5 +35,9 @@ export function keyStatementText({
 /** The response to `GET /sealed`. The wallet signs `memberWord(sealedKeyPurpose, keyStatementText(…))`. */
 export type SealedKey = Pick<KeyStatement, "member" | "config" | "signature">;
 
+/** The response to `GET /sealed`. A request with an idempotency key repeats the ticket in the field `ticketField`. */
+export type SealedOffer = SealedKey & { readonly ticket: string };
+export const ticketField = "sealed-ticket";
+
 /** No service can have this name, so no service's code can sign a key for pages. */
 export const sealedKeyPurpose = "/sealed";

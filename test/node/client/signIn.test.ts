@@ -44,7 +44,7 @@ function createSite() {
     const caller = decodeSession(new Headers(headers).get("authorization") ?? "")?.address ?? "";
     if (site.ended.has(caller) || (caller === "" && path === "/notes"))
       return problem(401, "session.invalid");
-    if (path === "/sealed") return json({ issuedMs: 1_000, index: 7 });
+    if (path === "/sealed") return json({ issuedMs: 1_000, index: 7, stamp: "0".repeat(32) });
     if (method === "POST") return site.onCommand(caller);
     const body = new ReadableStream({
       start(controller) {

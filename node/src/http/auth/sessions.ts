@@ -4,10 +4,11 @@
  * Anyone can send new signatures, and each takes milliseconds. So they are checked one at a time, in a short queue of
  * their own. A session that this member has accepted before does not wait there.
  */
-import { hash } from "node:crypto";
+import { createHmac, hash, timingSafeEqual } from "node:crypto";
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 import * as PersonalMessage from "ox/PersonalMessage";
-import { quoted } from "../../errors.ts";
+import { getErrorMessage, quoted } from "../../errors.ts";
+import type { EffectContext } from "../../framework/service.ts";
 import { recoverHashSigner } from "../../lib/walletSignature.ts";
 import { CallError } from "../../runtime/calls/calls.ts";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
@@ -25,9 +26,10 @@ import type { Visitor } from "../../stateMachine/request.ts";
 import { createFairQueue, type Requester } from "../load/fairQueue.ts";
 import { RequestError } from "../message/problem.ts";
 
-/** Another member has dated the session, and its clock may be ahead. */
-const earlyMsMax = 300_000;
 const waitingMax = 128;
+
+export type GetSecrets = () => Pick<EffectContext, "secret" | "formerSecrets">;
+const secretName = "sessions";
 
 /** Rejects with RequestError session.invalid; CallError overloaded, node.unavailable */
 export type CheckSession = (token: string, requester: Requester) => Promise<Visitor>;
@@ -35,6 +37,7 @@ export type CheckSession = (token: string, requester: Requester) => Promise<Visi
 /** @param generationSize a session is remembered until one or two times this many others have come after its last use */
 export function createSessionCheck(
   service: NodeApi,
+  getSecrets: GetSecrets,
   sites: readonly string[],
   generationSize = 50_000,
 ): CheckSession {
@@ -47,22 +50,45 @@ export function createSessionCheck(
     const session = decodeSession(token) ?? refuse("expected a session from signIn");
     const { site, address, index, issuedMs } = session;
     if (!sites.includes(site)) refuse(`the site ${quoted(site)} is not in the cluster's SITES`);
-    if (issuedMs > service.timeMs() + earlyMsMax) refuse("it begins in the future");
     const id = hash("sha256", token, "base64url");
-    if (!recent.has(id) && !older.has(id))
+    if (!recent.has(id) && !older.has(id)) {
+      await requireStamp(getSecrets, session);
       await queue(requester, () => clientWork.runLater(() => requireSigned(service, session)));
+    }
     if (recent.add(id).size >= generationSize) [older, recent] = [recent, new Set()];
     return { address, index, endsMs: issuedMs + sessionMs };
   };
 }
 
 /** The read is linearizable, so the new session comes after every ending that its user can know of. */
-export async function readSessionStart(service: NodeApi): Promise<SessionStart> {
+export async function readSessionStart(
+  service: NodeApi,
+  getSecrets: GetSecrets,
+): Promise<SessionStart> {
   await requireReadyForSessions(service);
-  return await service.query("linearizable", (_store, _at, lookup, { index }) => ({
+  const secret = await getSecrets().secret(secretName).catch(throwLackOfSecret);
+  const start = await service.query("linearizable", (_store, _at, lookup, { index }) => ({
     issuedMs: service.timeMs(),
     index: index + readIndexOffset(lookup),
   }));
+  return { ...start, stamp: computeStamp(secret, start).toString("hex") };
+}
+
+async function requireStamp(getSecrets: GetSecrets, session: Session): Promise<void> {
+  const secrets = getSecrets();
+  const isStampedBy = (secret: string) =>
+    timingSafeEqual(computeStamp(secret, session), Buffer.from(session.stamp, "hex"));
+  if (isStampedBy(await secrets.secret(secretName).catch(throwLackOfSecret))) return;
+  const former = await secrets.formerSecrets(secretName).catch(throwLackOfSecret);
+  if (!former.some(isStampedBy)) refuse("expected a time and an index from this cluster");
+}
+
+function computeStamp(secret: string, { issuedMs, index }: Omit<SessionStart, "stamp">): Buffer {
+  return createHmac("sha256", secret).update(`${issuedMs} ${index}`).digest().subarray(0, 16);
+}
+
+function throwLackOfSecret(error: unknown): never {
+  throw unavailable(getErrorMessage(error));
 }
 
 async function requireReadyForSessions(service: NodeApi): Promise<void> {

@@ -97,6 +97,8 @@ export function* encodeRows({ keyPrefix, field }: Table, rows: readonly Version[
   return members.join(",");
 }
 
+const pieceStepBytes = 4_096;
+
 /** @param revision null unless this is the event's first piece */
 export function toStatePiece(
   revision: number | null,
@@ -104,5 +106,7 @@ export function toStatePiece(
   isLast: boolean,
 ): Uint8Array {
   const head = revision === null ? "," : `event: state\nid: ${revision}\ndata: {"rows":{`;
-  return Buffer.concat([Buffer.from(head), rows, Buffer.from(isLast ? "}}\n\n" : "")]);
+  // A sealed stream can pad only whole lines, so the pieces before the last hide their rows' lengths by blanks.
+  const tail = isLast ? "}}\n\n" : " ".repeat(-(head.length + rows.length) & (pieceStepBytes - 1));
+  return Buffer.concat([Buffer.from(head), rows, Buffer.from(tail)]);
 }

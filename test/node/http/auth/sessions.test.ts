@@ -15,7 +15,12 @@ import { createVisitor, site } from "../../../support/sessions.ts";
 import { fixture, status } from "../fixture.ts";
 
 const chain = { chainId: 31_337, contract: status.chain.contract ?? "" };
-const start = { issuedMs: Date.UTC(2027, 0, 1), index: 7 };
+const start = {
+  issuedMs: Date.UTC(2027, 0, 1),
+  index: 7,
+  stamp: "efc6d50d1b9806f83edee3c156736a57",
+};
+const getSecrets = () => ({ secret: async () => "new", formerSecrets: async () => ["old"] });
 const [alice, bob] = [createVisitor("alice"), createVisitor("bob")];
 const requester = { address: "", name: "", signal: { aborted: false } };
 const invalid = { fault: { code: "session.invalid" } };
@@ -34,7 +39,7 @@ async function createMember({ isUpgraded = true, confirmed = true, generationSiz
   if (!isUpgraded)
     service.store.read = (level, reader) =>
       read(level, (store, at, lookup) => reader(store, { ...at, system: 0 }, lookup));
-  const check = createSessionCheck(service, [site], generationSize);
+  const check = createSessionCheck(service, getSecrets, [site], generationSize);
   return {
     service,
     check: (token: string, address = "") => check(token, { ...requester, address }),
@@ -44,7 +49,7 @@ async function createMember({ isUpgraded = true, confirmed = true, generationSiz
 
 test("a session of version 1 is accepted, and its text is Sign-In with Ethereum", async () => {
   const recorded =
-    "Session 1 0x328809bc894f92807417d2dad6b7c998c1afdac6 1798761600000 7 0x92d490463c166b95439fe6774ce3cdf7e8aa7e9bbffc9432e3a17a32fb94e6a469deda6f7e45cfcf0b5c73288bb8a9e0eca699a101a61752ab29c166d39d748e1b https://notes.example";
+    "Session 1 0x328809bc894f92807417d2dad6b7c998c1afdac6 1798761600000 7 efc6d50d1b9806f83edee3c156736a57 0xcc9df59bd208c857c0e3a9fe0ea5ac198870df82ea989a033801e8a0a4814ab30fb839620352162ec4084cad7d5459401ccbaaa47188a1284306b59b137614141b https://notes.example";
   const endsMs = start.issuedMs + sessionMs;
   const { check } = await createMember();
   expect(await check(recorded)).toEqual({ address: alice.address, index: 7, endsMs });
@@ -64,6 +69,7 @@ test.each([
   ["contract", { ...chain, contract: `0x${"44".repeat(20)}` }, {}],
   ["chain", { ...chain, chainId: 1 }, {}],
   ["time", chain, { issuedMs: start.issuedMs + 3_600_000 }],
+  ["index", chain, { index: 9e15 }],
   ["signature", chain, { signature: `0x${"00".repeat(65)}` }],
 ])("a session with a wrong %s is refused", async (_, signedChain, fields) => {
   const { check } = await createMember();
@@ -105,7 +111,7 @@ test.each([
 ])("sessions get 503 while %s", async (_, options) => {
   const { service, check } = await createMember(options);
   await expect(check(await alice.signSession(chain, start))).rejects.toMatchObject(unavailable);
-  await expect(readSessionStart(service)).rejects.toMatchObject(unavailable);
+  await expect(readSessionStart(service, getSecrets)).rejects.toMatchObject(unavailable);
 });
 
 test("new addresses push out only the sessions that are not in use", async () => {

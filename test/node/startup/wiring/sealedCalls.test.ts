@@ -320,3 +320,26 @@ test("sealed and plain watches share the port's limit, and calls go on beyond it
   await streams[1]?.body?.cancel();
   await until(async () => expect((await fetch(`${url}/wares`, asStream)).status).toBe(200));
 });
+
+test("a command that the gateway holds back is refused, because its key may have been evicted", async () => {
+  const { bed, url, read } = await serveSealed();
+  bed.stepClock(0);
+  const key = await fetchSealedKey(url);
+  const headers = { "idempotency-key": "held" };
+  const later = key.ticket.replace(/^\d+/, (ms) => `${Number(ms) + 8_000}`);
+  const held = [key, { ...key, ticket: later }, { ...key, ticket: "" }];
+  bed.stepClock(8_000);
+  bed.setClockSpeed(1);
+  for (const offer of held) {
+    const { sealed, openResponse } = await sealRoute(offer, "POST /wares", { headers });
+    const response = await openResponse((await postSealed(url, sealed)).body ?? expect.fail());
+    expect(await response.json()).toMatchObject({
+      status: 503,
+      outcome: "definite",
+      detail: expect.stringContaining("a new ticket"),
+    });
+  }
+  await until(async () =>
+    expect(await read("POST /wares", { headers })).toMatchObject({ count: 1 }),
+  );
+});

@@ -1,5 +1,5 @@
 /** Whole nodes serve `signedIn` routes only to sealed calls with a session. */
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { serialize } from "node:v8";
 import { expect, test } from "vitest";
 import { hashPassword } from "../../../../node/src/http/etcd/passwords.ts";
@@ -10,14 +10,7 @@ import { callSealed } from "../../../support/sealedCalls.ts";
 import { createVisitor, site } from "../../../support/sessions.ts";
 import { controlAnchors } from "./anchors.ts";
 import { toPut } from "./request.ts";
-import {
-  createTestBed,
-  startOwnSimulator,
-  type TestNode,
-  until,
-  useSimulator,
-  type Variables,
-} from "./testBed.ts";
+import { createTestBed, type TestNode, until, useSimulator, type Variables } from "./testBed.ts";
 
 const simulator = await useSimulator();
 const SERVICES = join(import.meta.dirname, "../../../support/services/diary.ts");
@@ -26,19 +19,29 @@ const [alice, bob] = [createVisitor("alice"), createVisitor("bob")];
 const refused = { status: 401, body: { code: "session.invalid" } };
 const routes = ["POST /days", "GET /days", "GET /me", "GET /me/raw"];
 
+/** By how much the members' HTTP servers lag behind the cluster's time. */
+const lag = { ms: 0 };
+const startHttp: Adapters["startHttp"] = ({ service, ...options }) =>
+  realAdapters.startHttp({
+    ...options,
+    service: { ...service, timeMs: () => service.timeMs() - lag.ms },
+  });
+
 async function serve(
   count: number,
   given: Variables = {},
   adapters: Partial<Adapters> = {},
-  agents = simulator,
+  probe = "GET /days",
 ) {
-  const bed = createTestBed(agents, count);
+  const bed = createTestBed(simulator, count);
   const { openChain } = controlAnchors(bed);
   const nodes: TestNode[] = [];
   for (let instance = 0; instance < count; instance += 1) {
     const PUBLIC_PORT = `${await freePort()}`;
     const variables = { SERVICES, SITES: site, ROOT_PASSWORD, PUBLIC_PORT, ...given };
-    nodes.push(await bed.start(variables, { instance, adapters: { openChain, ...adapters } }));
+    nodes.push(
+      await bed.start(variables, { instance, adapters: { openChain, startHttp, ...adapters } }),
+    );
     await until(() => expect(bed.chain.listings.size).toBe(instance + 1));
   }
   const node = nodes[0] ?? expect.unreachable();
@@ -46,7 +49,7 @@ async function serve(
     await each.waitUntilHealthy();
     await until(async () => {
       bed.chain.mine();
-      expect((await call(each, "GET /days", await signIn(each, bob))).status).toBe(200);
+      expect((await call(each, probe, await signIn(each, bob))).status).toBe(200);
     });
   }
   return { bed, node, nodes };
@@ -63,10 +66,12 @@ async function call(...args: Parameters<typeof send>) {
 }
 
 async function signIn(node: TestNode, visitor: typeof alice, agoMs = 0): Promise<string> {
-  const { issuedMs, index } = (await call(node, "GET /sealed")).body as SessionStart;
+  lag.ms = agoMs;
+  const start = (await call(node, "GET /sealed")).body as SessionStart;
+  lag.ms = 0;
   const { id, contract } = (await node.status()).chain;
   const chain = { chainId: id ?? 0, contract: contract ?? "" };
-  return await visitor.signSession(chain, { issuedMs: issuedMs - agoMs, index });
+  return await visitor.signSession(chain, start);
 }
 
 async function logIn({ request }: TestNode, name = "root", password = "of root") {
@@ -213,15 +218,29 @@ test("a queued call keeps its caller at the next leader, and its key works at an
   expect((await call(second, "GET /days", alices)).body).toEqual(rows);
 });
 
-test("a session is valid at new members under another KMS root, but not under another contract", async () => {
+test("a session is valid at new members, but not under another contract", async () => {
   const { node } = await serve(1);
   const session = await signIn(node, alice);
   await node.stop();
-  const rotated = await serve(1, {}, {}, await startOwnSimulator({ args: ["--root-epoch", "1"] }));
-  expect((await call(rotated.node, "GET /me", session)).body).toBe(alice.address);
-  await rotated.node.stop();
+  const replaced = await serve(1);
+  expect((await call(replaced.node, "GET /me", session)).body).toBe(alice.address);
+  await replaced.node.stop();
   const moved = await serve(1, { CONTRACT_ADDRESS: `0x${"c1".repeat(20)}` });
   expect(await call(moved.node, "GET /me", session)).toMatchObject(refused);
+});
+
+test("the log does not tell root who has called an open route", async () => {
+  const { node } = await serve(
+    1,
+    { SERVICES: join(dirname(SERVICES), "stall.ts") },
+    {},
+    "GET /wares",
+  );
+  const headers = { "idempotency-key": "k" };
+  expect((await call(node, "POST /wares", await signIn(node, alice), headers)).status).toBe(200);
+  const { text } = await node.request("GET /log", undefined, await logIn(node));
+  expect(text).toContain("stall");
+  expect(text).not.toContain(alice.address.slice(2));
 });
 
 test("new addresses fill only the anonymous share, and users of the store go on", async () => {
