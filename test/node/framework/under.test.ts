@@ -69,7 +69,7 @@ test.each<[string, FieldOptions]>([
       expect([new Map(body.rows), body.size]).toEqual([rows, rows.size]);
     }
   });
-  fc.assert(property, { seed, numRuns: 20 });
+  await fc.assert(property, { seed, numRuns: 20 });
 });
 
 test("the whole table lists an owner's row under the escaped name, a slash and the id", () => {
