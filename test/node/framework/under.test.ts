@@ -48,7 +48,7 @@ const name = fc.string({ unit: fc.constantFrom(...pieces), maxLength: 3 });
 test.each<[string, FieldOptions]>([
   ["a table", {}],
   ["a private table", { private: true }],
-])("no owner of %s reaches another's rows, whatever their names and ids", (_, options) => {
+])("no owner of %s reaches another's rows, whatever their names and ids", async (_, options) => {
   const notes = createNotes(options);
   const writes = fc
     .integer({ min: 1, max: 2 })
