@@ -45,7 +45,7 @@ export class RefusedError extends CallError {
 
   constructor(problem: Problem, call: Pick<CallError, "outcome" | "idempotencyKey">) {
     const { code, title, detail = title } = problem;
-    super(detail === code ? code : `${code}: ${detail}`, call);
+    super(detail.endsWith(code) ? detail : `${code}: ${detail}`, call);
     this.status = problem.status;
     this.code = code;
     this.problem = problem;

@@ -6,7 +6,7 @@ import {
   type SessionStart,
   sessionPath,
 } from "../src/sealed/session.ts";
-import { RefusedError } from "./errors.ts";
+import { RefusedError, UnansweredError } from "./errors.ts";
 import { buildRequest, type CallInput } from "./request.ts";
 import { type Connection, callWithRetries, parseResult } from "./retries.ts";
 import { createSessionStore, type SessionStore } from "./sessionStore.ts";
@@ -51,13 +51,21 @@ async function callAs(page: Page, token: string | undefined, route: string, args
     return await callWithRetries(connection, buildRequest(route, args), args, parseResult);
   } catch (error) {
     forgetIfRefused(page.store, token, error);
-    throw error;
+    if (!(error instanceof UnansweredError)) throw error;
+    // A page shows this to its user.
+    const result =
+      error.outcome === "definite" ? "nothing has changed" : "your change may or may not be saved";
+    throw new UnansweredError(
+      `The service cannot be reached, and ${result}: ${error.message}`,
+      error,
+      { cause: error.cause },
+    );
   }
 }
 
 /**
- * When its session is over or replaced, a watch first reports all rows as deleted. It then goes on as the page's new
- * caller, so a route that needs a user throws if nobody is signed in.
+ * A watch reports all rows as deleted before it throws a refusal, and when its session is over or replaced. In the latter
+ * case it goes on as the page's new caller, so a route that needs a user throws if nobody is signed in.
  */
 async function* watchAsCaller(
   { connection, store }: Page,
@@ -74,6 +82,7 @@ async function* watchAsCaller(
     const signal = AbortSignal.any([stop.signal, ...(args.signal ? [args.signal] : [])]);
     const endless = { ...connection, token: () => token, timeoutMs: Infinity };
     let revision: number | undefined;
+    let refusal: RefusedError | undefined;
     try {
       for await (const change of watch(endless, buildRequest(route, args), { ...args, signal })) {
         // The event may have been on its way, and a tab that the browser has frozen misses a change of the storage.
@@ -87,13 +96,17 @@ async function* watchAsCaller(
       }
     } catch (error) {
       forgetIfRefused(store, token, error);
-      if (isCurrent() && !stop.signal.aborted) throw error;
+      if (isCurrent() && !stop.signal.aborted) {
+        if (!(error instanceof RefusedError)) throw error;
+        refusal = error;
+      }
     } finally {
       stop.abort();
     }
     const changes = [...rows.keys()].map((id) => ({ id, row: null }));
     rows.clear();
     if (revision !== undefined) yield { rows, changes, revision };
+    if (refusal !== undefined) throw refusal;
   }
 }
 

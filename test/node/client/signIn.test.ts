@@ -31,6 +31,7 @@ afterEach(() => {
 function createSite() {
   const site = {
     ended: new Set<string>(),
+    forbidden: new Set<string>(),
     streams: new Map<string, ReadableStreamDefaultController>(),
     onCommand: async (caller: string): Promise<Response> => json(caller),
     openTab(contract = `0x${"c0".repeat(20)}`) {
@@ -44,6 +45,7 @@ function createSite() {
     const caller = decodeSession(new Headers(headers).get("authorization") ?? "")?.address ?? "";
     if (site.ended.has(caller) || (caller === "" && path === "/notes"))
       return problem(401, "session.invalid");
+    if (site.forbidden.has(path)) return problem(403, "room.forbidden");
     if (path === "/sealed") return json({ issuedMs: 1_000, index: 7, stamp: "0".repeat(32) });
     if (method === "POST") return site.onCommand(caller);
     const body = new ReadableStream({
@@ -99,6 +101,15 @@ test("a refused sign-in throws, and leaves the former user signed in", async () 
   site.ended.add(bob);
   await expect(tab.signIn(toSigner(bob))).rejects.toMatchObject(refused);
   expect(tab.readCaller()).toBe(alice);
+});
+
+test("a watch that loses access reports its rows as deleted, and then throws", async () => {
+  const { site, nextIds } = await watchAsAlice("GET /room");
+  expect(await nextIds()).toEqual(["news"]);
+  site.forbidden.add("/room");
+  site.streams.get(alice)?.close();
+  expect(await nextIds()).toEqual([]);
+  await expect(nextIds()).rejects.toMatchObject({ code: "room.forbidden" });
 });
 
 test("only a refusal of the session makes caller null", async () => {
