@@ -60,7 +60,8 @@ export function buildRequest(route: string, input: CallInput): Request {
 function encodeSegment(name: string, value: string | undefined): string {
   // URL normalization drops empty, "." and ".." segments, even if they are encoded, so the request would reach a
   // different route.
-  if (value !== undefined && !/^\.{0,2}$/.test(value)) return encodeURIComponent(value);
+  if (value !== undefined && !/^\.{0,2}$|\p{Surrogate}/u.test(value))
+    return encodeURIComponent(value);
   const got = value === undefined ? "nothing" : JSON.stringify(value);
   throw new TypeError(`params.${name}: expected a string other than "", "." and "..", got ${got}`);
 }

@@ -52,14 +52,17 @@ class OptionError extends TypeError {}
 
 /** @throws TypeError for a malformed option */
 export function createRosterReader(options: RosterOptions): ReadRoster {
-  const { chainId, contract, rpc, memberUrls = {} } = options;
+  const { chainId, contract, rpc, memberUrls } = options;
   if (!Number.isSafeInteger(chainId) || chainId < 1)
     throw new TypeError(`chainId: expected a positive number, got ${JSON.stringify(chainId)}`);
-  if (!/^0x[0-9a-f]{40}$/i.test(contract))
+  if (!/^0x[0-9a-fA-F]{40}$/.test(contract))
     throw new TypeError(`contract: expected an address, got ${JSON.stringify(contract)}`);
-  const endpoints = [rpc].flat().map((url) => createEndpointReader(url, options));
+  const endpoints = [rpc]
+    .flat()
+    .flatMap((list) => (typeof list === "string" ? list.split(/,\s*(?=https?:)/) : [list]))
+    .map((url) => createEndpointReader(url, options));
   if (endpoints.length === 0) throw new TypeError("rpc: expected at least one URL");
-  const findUrl = createUrlFinder(memberUrls);
+  const findUrl = createUrlFinder(memberUrls ?? {});
   let reading: Reading | null = null;
   let failure: { readonly error: unknown; readonly atMs: number } | null = null;
   let running: Promise<void> | null = null;

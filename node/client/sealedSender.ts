@@ -44,6 +44,8 @@ export function createSealedSender(
   members: Members,
 ): Send {
   const keys = new Map<string, Key>();
+  /** Aborted if a member lets a call time out. Its streams would notice that only after their longer silence. */
+  const hangs = new Map<string, AbortController>();
   let hasFailed = false;
 
   async function requireListed(url: string, wallet?: string): Promise<void> {
@@ -71,7 +73,13 @@ export function createSealedSender(
     const fields = new Headers(headers);
     const isStream = fields.get("accept") === "text/event-stream";
     const connection = new AbortController();
-    const signal = AbortSignal.any([connection.signal, ...(attemptSignal ? [attemptSignal] : [])]);
+    const hang = hangs.get(url) ?? new AbortController();
+    hangs.set(url, hang);
+    const signal = AbortSignal.any([
+      connection.signal,
+      ...(attemptSignal ? [attemptSignal] : []),
+      ...(isStream ? [hang.signal] : []),
+    ]);
     let isSent = false;
     let backoffMs: number | undefined;
     try {
@@ -93,6 +101,10 @@ export function createSealedSender(
       return superviseStream(response, () => requireListed(url, wallet), connection);
     } catch (error) {
       connection.abort();
+      if (!isStream && Object(error).name === "TimeoutError") {
+        hangs.get(url)?.abort(new Error("a call to this member has timed out"));
+        hangs.delete(url);
+      }
       keys.delete(url);
       hasFailed = true;
       throw new RelayError(describeError(error), {

@@ -21,7 +21,8 @@ const messages = {
   "passkey.cancelled": "No passkey was used. Try again, or create an account.",
   "passkey.unsupported":
     "This passkey cannot derive a key. Try a phone, a security key or another browser.",
-  "passkey.failed": "This browser cannot use a passkey on this page.",
+  "passkey.failed":
+    "This browser cannot use a passkey on this page. A passkey needs a host name, not an IP address.",
   "wallet.missing": "This browser has no wallet.",
   "wallet.cancelled": "The request was declined in the wallet.",
   "wallet.failed": "The wallet could not sign you in.",

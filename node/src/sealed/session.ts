@@ -53,7 +53,7 @@ export function encodeSession(session: Session): string {
 }
 
 const sessionPattern =
-  /^Session 1 (0x[0-9a-f]{40}) (\d{1,14}) (\d{1,16}) ([0-9a-f]{32}) (0x[0-9a-f]{128,146}) (\S+)$/;
+  /^Session 1 (0x[0-9a-f]{40}) (\d{1,14}) (\d{1,16}) ([0-9a-f]{32}) (0x(?:[0-9a-f]{2}){64,73}) (\S+)$/;
 
 /** @returns null if the text is not a session. The signature is not checked. */
 export function decodeSession(text: string): Session | null {

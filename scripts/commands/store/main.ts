@@ -18,7 +18,7 @@ import { parseStoreOptions, type StoreOptions, type Task } from "./cli.ts";
 const guardedKeysNote =
   "A cluster that has run a service restores only those of its tables that are declared with `guarded: false`.";
 const usersNote =
-  "Users, roles and leases are not saved. `dstack-cluster backup` saves everything.";
+  "Users, roles, leases and private state are not saved. `dstack-cluster backup` saves everything.";
 
 type TaskOfKind<Kind extends Task["kind"]> = Extract<Task, { readonly kind: Kind }>;
 

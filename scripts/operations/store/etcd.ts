@@ -14,6 +14,7 @@ import { pinAdvice } from "../../clusterAccess/tls.ts";
 import {
   createTransport,
   defaultTransport,
+  isConnectionRefused,
   type Transport,
 } from "../../clusterAccess/transport.ts";
 import { UsageError } from "../../lib/command.ts";
@@ -129,7 +130,7 @@ export async function openEtcd(access: Access): Promise<Etcd> {
           return fail(cause.message, { cause, isTemporary: false });
         const reason = describeError(signal.aborted ? signal.reason : cause);
         const isTemporary = hasServed && isDisconnection(cause);
-        return fail(`${url}: ${reason}${pinAdvice(cause)}`, { cause, isTemporary });
+        return fail(`${url}: ${reason}${pinAdvice(cause)}${advise(cause)}`, { cause, isTemporary });
       },
     );
     if (unavailableStatuses.includes(response.status)) {
@@ -260,6 +261,13 @@ async function post(
   }
 }
 
+function advise(error: unknown): string {
+  if (isDisconnection(error) || isConnectionRefused(error))
+    return "; check that the members are running, as `dstack-cluster doctor` does";
+  const { code } = error as NodeJS.ErrnoException;
+  return code === "ERR_SSL_WRONG_VERSION_NUMBER" ? "; this port has no TLS, so use http://" : "";
+}
+
 function isDisconnection(error: unknown): boolean {
   const { code } = error as NodeJS.ErrnoException;
   return code === "ECONNRESET" || code === "EPIPE";
@@ -297,7 +305,7 @@ function describeRefusal(response: HttpResponse): string {
   }
   const { error, message, detail, code } = fields;
   if (code === "request.unknownPath" && path.includes("/@cluster/"))
-    return `${url} lacks the route ${path}: expected a member of 0.7.0 or later`;
+    return `${url} lacks the route ${path}: expected the client port of a member of 0.7.0 or later`;
   const reason = printable(String(message ?? error ?? detail ?? `status ${status}`));
   if (readCondition(fields) === "noToken")
     return `${url}: permissions are on: expected --user or --token`;

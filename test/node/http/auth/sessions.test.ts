@@ -84,7 +84,12 @@ test("a session that was accepted cannot be given a later time or index", async 
   const session = decodeSession(token) ?? expect.unreachable();
   for (const change of [{ index: 8 }, { issuedMs: start.issuedMs + 1 }])
     await expect(check(encodeSession({ ...session, ...change }))).rejects.toMatchObject(invalid);
-  for (const text of ["", "Bearer a.b", token.replace("Session 1", "Session 2")])
+  for (const text of [
+    token.replace(" https", "f https"),
+    "",
+    "Bearer a.b",
+    token.replace("Session 1", "Session 2"),
+  ])
     await expect(check(text)).rejects.toMatchObject(invalid);
 });
 

@@ -144,6 +144,20 @@ test("a watch resumes without a gap if the gateway drops, repeats, swaps or mixe
   await until(() => expect(watches).toEqual(edits.map(() => ["one", "two", "three"])));
 });
 
+test("a call that times out moves the page's streams off that member", async () => {
+  const { gateway, service, post, watch } = await start(1);
+  const fetches = vi.spyOn(globalThis, "fetch");
+  onTestFinished(() => fetches.mockRestore());
+  const seen = await watch();
+  const [, stream] = fetches.mock.calls.findLast(([, init]) => init?.credentials === "omit") ?? [];
+  expect(stream?.signal?.aborted).toBe(false);
+  gateway.nextCalls.push(() => new Promise(() => undefined));
+  await service.call("GET /posts", { timeoutMs });
+  expect(stream?.signal?.aborted).toBe(true);
+  await post("later");
+  await until(() => expect(seen).toEqual(["later"]));
+});
+
 test("a leader that stops before its response leaves one execution, and a watch without a gap", async () => {
   const { gateway, stop, post, list, watch } = await start(3);
   const seen = await watch();

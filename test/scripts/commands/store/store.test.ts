@@ -90,7 +90,7 @@ test("services' keys are skipped unless requested, and both commands report that
     document: { keys: 1, serviceKeysLeftOut: leftOut },
     text: [
       `1 key of revision 5 is in ${file}, unencrypted`,
-      "Users, roles and leases are not saved. `dstack-cluster backup` saves everything.",
+      "Users, roles, leases and private state are not saved. `dstack-cluster backup` saves everything.",
       "3 keys below dstack-cluster/, where services keep their data, were left out. " +
         "To save them, run this again with another file and:",
       "  --prefix dstack-cluster/counter  1 key",
