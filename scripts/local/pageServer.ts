@@ -12,6 +12,7 @@ import { join, sep } from "node:path";
 import { pipeline } from "node:stream";
 import { getRequestListener } from "@hono/node-server";
 import { Hono } from "hono";
+import { cors } from "hono/cors";
 import { getMimeType } from "hono/utils/mime";
 import type { RosterOptions } from "../../node/client/roster.ts";
 import { host } from "../clusterAccess/ports.ts";
@@ -53,6 +54,11 @@ function createApp(options: PageServerOptions): Hono {
         bundle ??= readPageBundle();
         return body(await bundle, 200, { "content-type": "text/javascript" });
       })
+      // For a page that another development server serves, with copies of those two files.
+      .use(
+        "/rpc",
+        cors({ origin: (origin) => (URL.parse(origin)?.hostname === "localhost" ? origin : null) }),
+      )
       // A rehearsal's chain does not allow calls from other origins.
       .post("/rpc", async ({ req, body }) => {
         const headers = { "content-type": "application/json" };

@@ -57,6 +57,14 @@ test("a chain that is down gives 502", async () => {
   expect((await fetch(`${pageUrl}/rpc`, { method: "POST", body: "{}" })).status).toBe(502);
 });
 
+test.each([
+  ["http://localhost:3000", "http://localhost:3000"],
+  ["https://other.example", null],
+])("only another server on localhost may read the chain: %s", async (origin, allowed) => {
+  const { headers } = await fetch(`${pageUrl}/rpc`, { method: "OPTIONS", headers: { origin } });
+  expect(headers.get("access-control-allow-origin")).toBe(allowed);
+});
+
 test("a page is found beside its service, and only there", () => {
   expect(findPageFolder(join(project, "service.ts"))).toBe(folder);
   expect(findPageFolder("scripts/examples/privateState/vault.ts")).toMatch(/privateState\/vault$/);
