@@ -3,6 +3,7 @@ import type { Page } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
 import { readPageBundle } from "../../../../scripts/lib/pageBundle.ts";
 import { launchBrowser, noBrowser } from "../../../support/browser.ts";
+import { patienceMs } from "../../../support/patience.ts";
 import { serveHttp } from "../../../support/servers.ts";
 import { startPageBed } from "./pageBed.ts";
 import { until, useSimulator } from "./testBed.ts";
@@ -15,7 +16,7 @@ function createPage(options: object): string {
   import { openCluster } from "./dstack-cluster.js";
 
   const board = (await openCluster(${JSON.stringify(options)})).service();
-  window.post = (body) => board.call("POST /posts", { body });
+  window.post = (body) => board.call("POST /posts", { body, timeoutMs: ${patienceMs} });
   const onReconnecting = (isReconnecting) => (offline.hidden = !isReconnecting);
   for await (const { rows } of board.watch("GET /posts", { onReconnecting }))
     list.textContent = String(rows.size);

@@ -45,15 +45,22 @@ test("exceptions of routes are warnings at the member that ran them, without the
   const metric = 'service_failing{service="lots",what="GET /mistakes/raw",reason="exception"} 1\n';
   expect((await follower.request("GET /metrics")).text).toContain(metric);
   const { wallet } = (await follower.status()).node;
+  /** A member reports null for another one that takes more than 1.5 s, as on a busy machine. */
+  const read = (node: TestNode, path: string) =>
+    until(async () => {
+      const response = await node.request(`GET ${path}`);
+      expect(response.body).not.toBeNull();
+      return response;
+    });
   for (const path of ["/health?verbose", `/ws/metrics?member=${wallet}`]) {
     for (const node of [leader, follower]) {
-      const { status, text } = await node.request(`GET ${path}`);
+      const { status, text } = await read(node, path);
       expect(status).toBe(200);
       expect(text).toContain('"what":"');
       expect(text).not.toContain("a mistake");
     }
   }
-  expect((await leader.request(`GET /ws/metrics?member=${wallet}`)).body).toMatchObject({
+  expect((await read(leader, `/ws/metrics?member=${wallet}`)).body).toMatchObject({
     status: { node: { wallet } },
     serviceFailures: [{ what: "POST /mistakes/precheck" }, { what: "GET /mistakes/raw" }],
   });
