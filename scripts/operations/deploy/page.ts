@@ -1,6 +1,6 @@
 /** Copies a service's web page into the deployment's folder, with the two files that it needs on its site. */
 import { cp, mkdir, realpath, rm, writeFile } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { dirname, join, relative, sep } from "node:path";
 import type { RosterOptions } from "../../../node/client/roster.ts";
 import { countKeysNeeded } from "../../../node/src/config/rpcUrls.ts";
 import { pageBundleName, readPageBundle } from "../../lib/pageBundle.ts";
@@ -28,22 +28,43 @@ export async function writePage(dir: string, cluster: Cluster): Promise<readonly
   const project = findServiceProject() ?? findServiceProject(dirname(await realpath(dir)));
   const source = project && findPageFolder(join(project.folder, serviceFile));
   // With `--dir .`, the page is in its place already.
-  if (source !== null && (await realpath(source)) !== join(await realpath(dir), "page")) {
-    await rm(target, { recursive: true, force: true });
-    await cp(source, target, { recursive: true, dereference: true });
-  }
+  const isCopied =
+    source !== null && (await realpath(source)) !== join(await realpath(dir), "page");
+  const leftOut = isCopied ? await copyPublicFiles(await realpath(source), target) : [];
   await mkdir(target, { recursive: true });
   const options: RosterOptions = { chainId, contract, rpc: chooseRpcUrls(cluster) };
   await writeFile(join(target, pageOptionsName), `${JSON.stringify(options, null, 2)}\n`);
   await writeFile(join(target, pageBundleName), await readPageBundle());
   const site = splitList(SITES).join(" and ");
-  return options.rpc.length > 0
-    ? [
-        `Upload the files in ${target} to ${site}. They read the chain at ${[options.rpc].flat().join(", ")}.`,
-      ]
-    : [
-        `Put a public RPC URL into ${join(target, pageOptionsName)}, and upload that folder's files to ${site}.`,
-      ];
+  return [
+    options.rpc.length > 0
+      ? `Upload the files in ${target} to ${site}. They read the chain at ${[options.rpc].flat().join(", ")}.`
+      : `Put a public RPC URL into the page's call of openCluster, as \`rpc\`, and run this again. Then upload the files in ${target} to ${site}.`,
+    ...(leftOut.length === 0
+      ? []
+      : [
+          `Hidden files and links that leave the page's folder are left out: ${leftOut.join(", ")}`,
+        ]),
+  ];
+}
+
+/** Hidden files, and files outside of the folder, may be secrets. @returns the paths that it has left out */
+async function copyPublicFiles(source: string, target: string): Promise<readonly string[]> {
+  const leftOut: string[] = [];
+  async function filter(path: string): Promise<boolean> {
+    if (path === source) return true;
+    const real = await realpath(path).catch(() => "");
+    const isHidden = relative(source, real)
+      .split(sep)
+      .some((name) => name.startsWith(".") && name !== ".well-known");
+    // A path outside of the folder begins with two dots.
+    if (real !== "" && !isHidden) return true;
+    leftOut.push(relative(source, path));
+    return false;
+  }
+  await rm(target, { recursive: true, force: true });
+  await cp(source, target, { recursive: true, dereference: true, filter });
+  return leftOut;
 }
 
 /** A page stops while any of its endpoints is down, so it gets one. */

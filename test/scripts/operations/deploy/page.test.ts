@@ -1,4 +1,11 @@
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { writePage } from "../../../../scripts/operations/deploy/page.ts";
@@ -30,6 +37,27 @@ test("the folder has the project's page as it is now, and exists only with SITES
   await writePage(dir, { ...cluster, values: { SITES } });
   expect(readdirSync(join(dir, "page"))).toEqual([
     "cluster.json",
+    "dstack-cluster.js",
+    "index.html",
+  ]);
+});
+
+test("hidden files, and links that leave the folder or lead nowhere, are left out and named", async () => {
+  const project = createServiceProject();
+  const [dir, page] = [join(project, "deployment"), join(project, "page")];
+  mkdirSync(dir);
+  mkdirSync(join(page, ".well-known"));
+  for (const name of ["../secret", ".env", ".well-known/a"]) writeFileSync(join(page, name), "");
+  symlinkSync("../secret", join(page, "outside"));
+  symlinkSync("nowhere", join(page, "lock"));
+  symlinkSync("index.html", join(page, "copy.html"));
+  const lines = await writePage(dir, { chainId: 8453, contract: "0xab", values: { SITES } });
+  expect(lines[1]?.split(/: |, /).slice(1).sort()).toEqual([".env", "lock", "outside"]);
+  expect(readdirSync(join(dir, "page"), { recursive: true }).sort()).toEqual([
+    ".well-known",
+    ".well-known/a",
+    "cluster.json",
+    "copy.html",
     "dstack-cluster.js",
     "index.html",
   ]);
