@@ -12,7 +12,7 @@ export type QueuedDuty = PendingDuty & {
   failures: number;
   lastFailure: Failure | null;
   nextAttemptMs: number;
-  /** The entry that finishes an effect that has run, while it is unknown whether that entry was committed. */
+  /** The entry that finishes a timer, or an effect that has run, while it is unknown whether that entry was committed. */
   completion: Uint8Array | null;
 };
 
@@ -96,11 +96,15 @@ export function createDutyQueue(earlierDuties: readonly QueuedDuty[] = []): Duty
 function selectFromGroup({ untried, tried }: Group, nowMs: number, countMax: number) {
   const retries: QueuedDuty[] = [];
   let inFlightCount = 0;
+  let committingCount = 0;
   for (const duty of tried) {
-    if (duty.nextAttemptMs === Number.POSITIVE_INFINITY) inFlightCount += 1;
-    else if (duty.nextAttemptMs <= nowMs && retries.length < startsPerTurnMax) retries.push(duty);
+    if (duty.nextAttemptMs === Number.POSITIVE_INFINITY) {
+      inFlightCount += 1;
+      if (duty.completion !== null) committingCount += 1;
+    } else if (duty.nextAttemptMs <= nowMs && retries.length < startsPerTurnMax) retries.push(duty);
   }
-  const count = Math.max(0, Math.min(startsPerTurnMax, countMax - inFlightCount));
+  // Clients' calls wait behind the entries of duties, so a slow leader gets no more of those.
+  const count = Math.max(0, Math.min(startsPerTurnMax - committingCount, countMax - inFlightCount));
   // Start with duties that were not tried yet. Otherwise they would wait behind all the duties that keep failing.
   const first = untried.values().take(count).toArray();
   for (const duty of first) {

@@ -48,7 +48,13 @@ test("a new leader checks for pending effects only after applying the earlier te
 async function createLeader() {
   const ran: number[] = [];
   const warnings: string[] = [];
-  const state = { nowMs: 10_000, error: null as Error | null, numbered: 0 };
+  const state = {
+    nowMs: 10_000,
+    error: null as Error | null,
+    numbered: 0,
+    isStuck: false,
+    entryCount: 0,
+  };
   const nowMs = () => state.nowMs;
   const chores = service("chores", {});
   const ring = chores.timer("ring", z.int(), ({ input }) => void ran.push(input));
@@ -72,6 +78,8 @@ async function createLeader() {
     nowMs,
     wallMs: nowMs,
     async executeRequest(bytes) {
+      state.entryCount += 1;
+      if (state.isStuck) await new Promise(() => undefined);
       if (state.error !== null) throw state.error;
       const request = decodeRequest(bytes) ?? expect.unreachable();
       return await store.executeRequest(request, { aborted: false });
@@ -93,7 +101,7 @@ async function createLeader() {
     async sweep() {
       current = await readState();
       duties.sweep(serving);
-      await duties.settled();
+      await (state.isStuck ? new Promise(setImmediate) : duties.settled());
       state.nowMs += 1_000;
     },
   };
@@ -108,6 +116,14 @@ test("a backlog of timers is read page by page, runs in order, and hides no time
   await sweep();
   await sweep();
   expect(ran).toEqual(Array.from({ length: 5_001 }, (_, index) => index + 1));
+});
+
+test("a slow leader gets no more than 64 entries of a service's timers ahead of the clients' calls", async () => {
+  const { start, sweep, state } = await createLeader();
+  await start("/timers/500");
+  state.isStuck = true;
+  for (let count = 0; count < 3; count += 1) await sweep();
+  expect(state.entryCount).toBe(64);
 });
 
 test("finished effects are replaced without waiting for the next sweep", async () => {
