@@ -4,10 +4,12 @@ import { execFile } from "node:child_process";
 import { readdir, readFile, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { promisify } from "node:util";
-import { beforeAll, expect, onTestFinished, test } from "vitest";
+import { beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { type ClusterOptions, openCluster } from "../../node/client/page.ts";
 import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
 import { runCli } from "../support/commandLine.ts";
 import { sharedFolder } from "../support/folders.ts";
+import { createVisitor } from "../support/sessions.ts";
 
 const execute = promisify(execFile);
 const folder = sharedFolder();
@@ -122,16 +124,21 @@ test(
     expect(await runShell("npm test")).toMatch(/ pass 1$/m);
 
     const readme = await readFile(join(service, "README.md"), "utf8");
-    const [, steps = ""] = /```sh\n(npm start.*?)```/s.exec(readme) ?? [];
-    const basePort = await findBasePort(3);
+    const [, start = ""] = /`(npm start -- --detach)`/.exec(readme) ?? [];
+    const [, kill = ""] = /^(npx dstack-cluster fault kill leader)$/m.exec(readme) ?? [];
     onTestFinished(async () => void (await runShell("npm stop")));
-    expect(steps).toContain("fault kill leader");
-    const output = await runShell(
-      steps
-        .replace(/:808([123])/g, (_, digit) => `:${basePort + Number(digit) - 1}`)
-        .replace("--detach", `--detach --base-port ${basePort}`),
-    );
-    expect(output).toContain('{"a1":{"guest":"Ada"}}');
+    const output = await runShell(`${start} --base-port ${await findBasePort(3)}`);
+    const [, origin = ""] = /Page: +(http:\S+)/.exec(output) ?? [];
+    vi.stubGlobal("location", { origin });
+    onTestFinished(() => void vi.unstubAllGlobals());
+    const options = (await (await fetch(`${origin}/cluster.json`)).json()) as ClusterOptions;
+    const page = await openCluster(options);
+    const { address, signText } = createVisitor("ada");
+    await page.signIn({ address, sign: signText });
+    const notes = page.service();
+    await notes.call("PUT /notes/:id", { params: { id: "1" }, body: { text: "Buy milk" } });
+    expect(await runShell(kill)).toContain("leader");
+    expect(await notes.call("GET /notes")).toEqual({ 1: { text: "Buy milk" } });
   },
   installMs,
 );
