@@ -177,7 +177,7 @@ describe.skipIf(!hasPrograms)("a service's image", { timeout: buildMs }, () => {
     await addPackage("native", 'require("./built");');
     commitAll(project);
     await run("npm version minor");
-    await expect(run(`npx dstack-cluster release --build ${name}`)).rejects.toThrow(
+    await expect(run(`npx dstack-cluster release --build ${name} --full`)).rejects.toThrow(
       /Cannot find module '.\/built'.*No install script/s,
     );
     expect(readFileSync(join(project, "compose/releases.json"), "utf8")).not.toContain("0.3.0");

@@ -72,7 +72,7 @@ test("the metadata `anchored` of a gRPC client is confirmed for each key call, a
 });
 
 function callAnchored(method: "put" | "range" | "txn", body: object): Promise<unknown> {
-  const store = createClient({ members: [url], timeoutMs: patienceMs }).service();
+  const store = createClient({ members: [url] }).service();
   return store.call(`POST /v3/kv/${method}`, { body, anchored: 0 });
 }
 

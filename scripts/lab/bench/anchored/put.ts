@@ -8,7 +8,8 @@ import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { withPrefix } from "../load/etcd/frames.ts";
 import { paths } from "../load/etcd/operations.ts";
 
-const timeoutMs = 60_000;
+/** A member ends an anchored call after 60 s, with the reason. */
+const timeoutMs = 65_000;
 const value = toBytes("v".repeat(100));
 
 /** @returns its latency in milliseconds. @throws Error if it fails, or an anchored one is not confirmed */
