@@ -28,7 +28,7 @@ export function describeGrant({ composeHash, standing, contract, block }: Grant)
   return `${code}: ${state}, first seen at block ${block}`;
 }
 
-/** Whom a grant by app id makes the app trust; no lines for any other grant. */
+/** Lists the parties that the app must trust under a grant by app id. Other grants get no lines. */
 export function describeTrust({ appOwner }: Grant): readonly string[] {
   if (appOwner === undefined) return [];
   const powers =
