@@ -12,6 +12,7 @@ import {
   computeCharges,
   measureAnonymousShare,
   measureAnonymousUse,
+  measureRow,
 } from "../stateMachine/anonymousShare.ts";
 import { EtcdError } from "../stateMachine/etcd/errors.ts";
 import { findChargedOwner, readAccount } from "../stateMachine/owners/ledger.ts";
@@ -25,7 +26,9 @@ import {
 } from "../stateMachine/owners/shares.ts";
 import type { Admission } from "../stateMachine/private/queuedCalls.ts";
 import type { Transaction } from "../stateMachine/transaction.ts";
-import { memorySize, versionBytes } from "../store/keyspace.ts";
+import { memorySize } from "../store/keyspace.ts";
+import { valueSize } from "../store/storedValues.ts";
+import { measureEntries } from "../store/tableIndex.ts";
 import type { AnyService } from "./anyService.ts";
 import type { Budget } from "./declarations.ts";
 import { type DraftWrite, listFinalWrites } from "./draft.ts";
@@ -68,8 +71,10 @@ function measureGrowth({ get, store }: Transaction, writes: readonly DraftWrite[
     const previous = get(space, key);
     const owner = findChargedOwner(store, space, previous ?? write);
     const growth = growthByOwner.get(owner) ?? { addedBytes: 0, putsKeys: false };
-    if (previous !== null) growth.addedBytes -= memorySize(previous);
-    if (value !== null) growth.addedBytes += versionBytes + key.length + value.length;
+    if (previous !== null)
+      growth.addedBytes -=
+        memorySize(previous) + measureEntries(store.tableIndexes, key, valueSize(previous));
+    if (value !== null) growth.addedBytes += measureRow(store, key, value.length);
     growth.putsKeys ||= space === "data" && value !== null;
     growthByOwner.set(owner, growth);
   }

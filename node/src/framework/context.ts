@@ -5,12 +5,14 @@
 
 import { readSequence, type Transaction } from "../stateMachine/transaction.ts";
 import { type Bytes, singleKey, toBytes } from "../store/bytes.ts";
+import type { Store } from "../store/store.ts";
 import type { AnyService } from "./anyService.ts";
 import type { Budget, Cluster } from "./declarations.ts";
 import { protectForeignFields } from "./declaredFields.ts";
 import type { Draft } from "./draft.ts";
 import { createDuty, type Duty, findDraftDuty } from "./duties.ts";
 import { giveUpAsService } from "./giveUp.ts";
+import { createIndexedAccessor, defineIndexes, type LocatedField } from "./indexes.ts";
 import { hasPrivateFields } from "./privateTables.ts";
 import { readRecoveryOffset, withRecovery } from "./recovery.ts";
 import type { Effect, Timer } from "./service.ts";
@@ -18,7 +20,6 @@ import { toEndedSignInsKey } from "./signIns.ts";
 import {
   createTableAccessor,
   createValueAccessor,
-  type Field,
   fieldKey,
   type WritableCells,
 } from "./tables.ts";
@@ -49,7 +50,7 @@ export function createCommandContext(
     caught,
   }: {
     readonly draft: Draft;
-    readonly transaction: Pick<Transaction, "position" | "lookup">;
+    readonly transaction: Pick<Transaction, "position" | "lookup" | "store">;
     readonly chargeTo: (budget: Budget) => void;
     readonly caught: CaughtFailure[];
   },
@@ -112,7 +113,7 @@ export function createCommandContext(
     },
   };
   const { foreign } = compareWithLayout(service, lookup);
-  const cells = protectForeignFields(createDraftCells(draft), service, foreign);
+  const cells = protectForeignFields(createDraftCells(draft, transaction.store), service, foreign);
   return Object.assign(context, bindFields(service, cells));
 }
 
@@ -121,14 +122,20 @@ const padDigits = (value: number, length: number) => String(value).padStart(leng
 
 export function bindFields(service: AnyService, cells: WritableCells): object {
   const accessors: Record<string, unknown> = {};
-  for (const { name, keyPrefix, declared } of locateFields(service)) {
-    const bind = declared.kind === "table" ? createTableAccessor : createValueAccessor;
-    accessors[name] = bind(keyPrefix, declared, cells);
+  for (const located of locateFields(service)) {
+    const { name, keyPrefix, field, definitions } = located;
+    const bind = field.kind === "table" ? createTableAccessor : createValueAccessor;
+    accessors[name] =
+      definitions.length > 0
+        ? createIndexedAccessor(located, cells)
+        : bind(keyPrefix, field, cells);
   }
   return accessors;
 }
 
-type LocatedField = { readonly name: string; readonly keyPrefix: Bytes; readonly declared: Field };
+export function listIndexedTables(service: AnyService): readonly LocatedField[] {
+  return locateFields(service).filter(({ definitions }) => definitions.length > 0);
+}
 
 /** Cached, because every call binds all fields of its service. */
 const locatedFields = new WeakMap<AnyService, readonly LocatedField[]>();
@@ -136,17 +143,24 @@ const locatedFields = new WeakMap<AnyService, readonly LocatedField[]>();
 function locateFields(service: AnyService): readonly LocatedField[] {
   const cached = locatedFields.get(service);
   if (cached !== undefined) return cached;
-  const located = Object.entries(service.fields).map(([name, declared]) => ({
+  const located = Object.entries(service.fields).map(([name, field]) => ({
     name,
-    keyPrefix: fieldKey(service.name, name, declared),
-    declared,
+    keyPrefix: fieldKey(service.name, name, field),
+    field,
+    definitions: defineIndexes(field),
   }));
   locatedFields.set(service, located);
   return located;
 }
 
-function createDraftCells(draft: Draft): WritableCells {
+function createDraftCells(draft: Draft, store: Store): WritableCells {
   return {
+    store,
+    revision: Number.POSITIVE_INFINITY,
+    findFirst(interval, order) {
+      const key = draft.findFirst(interval, order);
+      return key === null ? null : { key, value: draft.get("data", key)?.value ?? toBytes("") };
+    },
     get: (key) => draft.get("data", key)?.value ?? null,
     page(interval, limit) {
       const page: { key: Bytes; value: Bytes }[] = [];

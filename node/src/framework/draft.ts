@@ -9,7 +9,10 @@ import { entryBytesMax } from "../stateMachine/limits.ts";
 import { eraseServiceHistory } from "../stateMachine/private/eraseHistory.ts";
 import type { Transaction } from "../stateMachine/transaction.ts";
 import { type Bytes, type Interval, keyAfter, singleKey } from "../store/bytes.ts";
+import { findFirst, type Order } from "../store/findFirst.ts";
+import { isDeletion } from "../store/keyspace.ts";
 import { emptyRuns, find, insert, type SortedRuns, visitFrom } from "../store/sortedRuns.ts";
+import type { Version } from "../store/version.ts";
 import { estimateWriteSize, type SpaceName } from "../store/writes.ts";
 
 /** `value` is null if it was deleted. */
@@ -21,6 +24,8 @@ export type Draft = {
   get(space: SpaceName, key: Bytes): Pick<DraftEntry, "value"> | null;
   /** Visits keys in order, until `visit` returns false. The callback must not write. */
   visit(space: SpaceName, interval: Interval, visit: (entry: DraftEntry) => boolean): void;
+  /** The first of the clients' keys in the interval, in that order. */
+  findFirst(interval: Interval, order: Order): Bytes | null;
   /** @throws EtcdError writesTooLarge */
   put(space: SpaceName, key: Bytes, value: Bytes): void;
   /** @returns how many keys were deleted */
@@ -84,6 +89,10 @@ export function createDraft(
       visitMerged(overlay[space], interval, visit, (visitStored) =>
         transaction.visit(space, interval, visitStored),
       );
+    },
+    findFirst(interval, order) {
+      requireActive();
+      return findFirstMerged(overlay.data, transaction.store.data.newest, interval, order);
     },
     put: (space, key, value) => recordWrite(space, { key, value }),
     delete(space, interval) {
@@ -154,6 +163,20 @@ function visitMerged(
     return shouldContinue;
   });
   visitOverlay(to);
+}
+
+function findFirstMerged(
+  overlay: SortedRuns<DraftEntry>,
+  stored: SortedRuns<Version>,
+  interval: Interval,
+  order: Order,
+): Bytes | null {
+  const isLive = (entry: DraftEntry | Version) =>
+    "version" in entry
+      ? !isDeletion(entry) && find(overlay, entry.key) === null
+      : entry.value !== null;
+  const sources = [overlay, stored] as SortedRuns<DraftEntry | Version>[];
+  return findFirst(sources, interval, order, isLive)?.key ?? null;
 }
 
 function firstFrom(overlay: SortedRuns<DraftEntry>, key: Bytes): DraftEntry | null {

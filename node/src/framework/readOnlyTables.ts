@@ -1,9 +1,11 @@
 /** A service's tables for code that only reads them. */
 import type { ReplacedKeys } from "../stateMachine/backup/progress.ts";
 import { rangeBytesMax } from "../stateMachine/limits.ts";
-import { type Bytes, type Interval, isWithin, singleKey, toBytes } from "../store/bytes.ts";
-import { versionAt, visitKeys } from "../store/keyspace.ts";
-import type { Moment, Store } from "../store/store.ts";
+import { type Bytes, type Interval, noBytes, singleKey, toBytes } from "../store/bytes.ts";
+import { findFirst } from "../store/findFirst.ts";
+import { firstRevision, put, resolveVersion, versionAt, visitKeys } from "../store/keyspace.ts";
+import { currentMoment, emptyStore, type Moment, type Store } from "../store/store.ts";
+import type { Version } from "../store/version.ts";
 import type { AnyService } from "./anyService.ts";
 import { bindFields } from "./context.ts";
 import { refuse } from "./refusal.ts";
@@ -20,13 +22,10 @@ export function bindReadOnlyTables(
 
 /** The service's tables with only the keys that a restore has saved, read-only. */
 export function bindReplacedTables(definition: AnyService, replaced: ReplacedKeys): object {
-  return bindFields(definition, {
-    get: (wanted) => replaced.find(({ key }) => key === wanted)?.value ?? null,
-    page: (interval, limit) =>
-      replaced.filter(({ key }) => isWithin(key, interval)).slice(0, limit),
-    put: rejectWrite,
-    delete: rejectWrite,
-  });
+  const store = emptyStore();
+  for (const row of replaced)
+    put(store.data, { ...row, lease: noBytes, salt: noBytes }, firstRevision);
+  return bindReadOnlyTables(definition, store, currentMoment(store));
 }
 
 function rejectWrite(): never {
@@ -39,11 +38,12 @@ const rowBytes = 100;
 
 /** @param reads gets the keys that are read. @param onLarge called for each row from then on, and may throw */
 export function createReadOnlyCells(
-  { data }: Store,
+  store: Store,
   revisions: Moment,
   reads: Interval[] | null = null,
   onLarge?: () => void,
 ): WritableCells {
+  const { data } = store;
   let bytes = 0;
   let rowCount = 0;
   const countBytes = (value: Bytes | null): Bytes => {
@@ -55,6 +55,17 @@ export function createReadOnlyCells(
     return refuse(413, "query.tooLarge", { detail });
   };
   return {
+    store,
+    revision: revisions.data,
+    noteRead: (keys) => reads?.push(keys),
+    findFirst(interval, order) {
+      reads?.push(interval);
+      const resolve = (newest: Version | null) => resolveVersion(newest, revisions.data);
+      const found = resolve(
+        findFirst([data.newest], interval, order, (each) => resolve(each) !== null),
+      );
+      return found && { key: found.key, value: countBytes(found.value) };
+    },
     get(key) {
       reads?.push(singleKey(key));
       const stored = versionAt(data, key, revisions.data)?.value ?? null;

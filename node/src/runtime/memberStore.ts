@@ -82,6 +82,7 @@ export async function openMemberStore(options: MemberStoreOptions): Promise<Memb
     automaticKeys: listKeysWithOption("automatic", services),
     ...protectServices(services),
     queuesCalls: true,
+    readCursorSecret: () => options.sealKeys.current(),
   });
   const { snapshot } = options.journal.recovered;
   if (snapshot !== null) await replicated.restore(snapshot, options.onRestoring);

@@ -14,6 +14,7 @@ import { versionBytes } from "../store/keyspace.ts";
 import { type Meter, readMeter } from "../store/meters.ts";
 import type { Store } from "../store/store.ts";
 import { valueSize } from "../store/storedValues.ts";
+import { measureEntries } from "../store/tableIndex.ts";
 import type { Version } from "../store/version.ts";
 import type { SpaceName } from "../store/writes.ts";
 import { readAccount } from "./owners/ledger.ts";
@@ -92,7 +93,8 @@ export function computeCharges(
   const lastWrites = new Map(writes.map((write) => [toChargeKey(write), write]));
   for (const [chargeKey, write] of lastWrites) {
     const before = Number(transaction.get("system", chargeKey)?.value ?? 0);
-    const size = write.value === null ? 0 : versionBytes + write.key.length + write.value.length;
+    const size =
+      write.value === null ? 0 : measureRow(transaction.store, write.key, write.value.length);
     const growth = isAnonymous ? size - measureKey(transaction, write) : 0;
     const amount = Math.max(0, Math.min(before + growth, size));
     if (amount === before) continue;
@@ -140,9 +142,14 @@ export function reviewCharges(
   return page.at(-1)?.key ?? null;
 }
 
-function measureKey({ get }: Transaction, { space, key }: Location): number {
+function measureKey({ get, store }: Transaction, { space, key }: Location): number {
   const version = get(space, key);
-  return version === null ? 0 : versionBytes + key.length + valueSize(version);
+  return version === null ? 0 : measureRow(store, key, valueSize(version));
+}
+
+/** The size of a key with its whole value, and with its entries in indexes. */
+export function measureRow({ tableIndexes }: Store, key: Bytes, valueBytes: number): number {
+  return versionBytes + key.length + valueBytes + measureEntries(tableIndexes, key, valueBytes);
 }
 
 function weighCharge(chargeKey: Bytes, amount: number): number {

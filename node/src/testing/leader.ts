@@ -5,12 +5,14 @@ import { setShowsErrors, showsErrors } from "../errors.ts";
 import type { AnyService } from "../framework/anyService.ts";
 import { createHandlers, listKeysWithOption } from "../framework/command.ts";
 import type { Host } from "../framework/commandTypes.ts";
+import { listIndexedTables } from "../framework/context.ts";
 import {
   type Duty,
   findStoredDuty,
   listEffectsAfter,
   listTimersDueBy,
 } from "../framework/duties.ts";
+import { updateInSteps } from "../framework/indexes.ts";
 import { protectServices } from "../framework/protection.ts";
 import type { LocalStore } from "../framework/query.ts";
 import type { Cluster } from "../framework/service.ts";
@@ -20,6 +22,7 @@ import { encodeRaiseVersion, newestVersion } from "../stateMachine/clusterVersio
 import { createLookup } from "../stateMachine/etcd/rights.ts";
 import { createStateMachine } from "../stateMachine/stateMachine.ts";
 import { makeSalt, sha256Bytes } from "../storage/digest.ts";
+import { finish } from "../store/steps.ts";
 import { createChain } from "./chain.ts";
 import { withRecoveryHooks } from "./recoveryHandlers.ts";
 
@@ -74,6 +77,7 @@ export function createLeader(
   const machine = createStateMachine({
     sha256: sha256Bytes,
     makeSalt,
+    readCursorSecret: () => Buffer.from(cluster.contract),
     automaticKeys: listKeysWithOption("automatic", services),
     ...protectServices(services),
     handlers: withRecoveryHooks(handlers, recovery),
@@ -85,6 +89,8 @@ export function createLeader(
     const place = { index: clock.index, term: term(clock.term), timeMs: clock.nowMs };
     const { payload } = withErrorsShown(() => machine.propose(request, place));
     const outcome = payload === null ? null : machine.apply({ ...place, payload });
+    for (const table of services.flatMap(listIndexedTables))
+      finish(updateInSteps(machine.store(), table));
     if (outcome?.kind === "applied") return outcome.result;
     throw failures.at(-1) ?? new Error(JSON.stringify(outcome?.fault));
   }

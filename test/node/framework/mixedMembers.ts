@@ -73,6 +73,7 @@ export function createMixedMembers(first: AnyService, clusterVersion = newestVer
       handlers: createHandlers([version], { ...loneHost, listOtherMembers }),
       protection: declareProtection([version]),
       queuesCalls: true,
+      readCursorSecret: () => Buffer.from("shared by the members"),
     });
     for (const entry of log) machine.apply(entry);
     return { version, machine };

@@ -46,12 +46,25 @@ const ledgers = new WeakMap<Store["system"], Ledger>();
 
 export function readAccount(store: Store, owner: Owner): Readonly<Account> {
   const { accounts, total } = openLedger(store);
-  if (owner !== "clients") return accounts.get(owner) ?? emptyAccount;
+  if (owner !== "clients") {
+    const account = accounts.get(owner) ?? emptyAccount;
+    const indexBytes = measureIndexes(store, (each) => each === owner);
+    return indexBytes === 0 ? account : { ...account, bytes: account.bytes + indexBytes };
+  }
+  const otherBytes = total.bytes + measureIndexes(store, (each) => each !== owner);
   return {
     rowCount: store.data.keyCount + store.system.keyCount - total.rowCount,
-    bytes: memoryUsage(store).liveBytes - total.bytes,
+    bytes: memoryUsage(store).liveBytes - otherBytes,
     groups: {},
   };
+}
+
+/** A table's indexes count for the owner of its rows. */
+function measureIndexes(store: Store, isCounted: (owner: Owner) => boolean): number {
+  let sum = 0;
+  for (const { keyPrefix, bytes } of store.tableIndexes)
+    if (isCounted(findChargedOwner(store, "data", { key: keyPrefix, value: null }))) sum += bytes;
+  return sum;
 }
 
 /** Like `findOwner`, but it also knows the tables that services have claimed. */
