@@ -1,5 +1,7 @@
 /** Counts the bodies that routes are still receiving towards the same limit as incomplete requests of etcd's API. */
+
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { describeLimit } from "../runtime/calls/loadLimits.ts";
 import { getClientNetwork } from "./clientAddress.ts";
 import { incompleteMessages, requestBytesMax } from "./etcd/messages.ts";
 import { RequestError } from "./message/problem.ts";
@@ -8,8 +10,15 @@ import { onResponseOver } from "./message/responseOver.ts";
 /** Requests whose body may stay open for as long as their response, so the time limit for a request does not apply. */
 export const openEndedRequests = new WeakSet<IncomingMessage>();
 
-/** @param refuse must respond with the error, and close the connection */
-export function trackBody(response: ServerResponse, refuse: (error: RequestError) => void): void {
+/**
+ * @param refuse must respond with the error, and close the connection
+ * @param isPublic visitors count apart from an operator who comes through the same gateway
+ */
+export function trackBody(
+  response: ServerResponse,
+  refuse: (error: RequestError) => void,
+  isPublic = false,
+): void {
   const request = response.req;
   const { headers } = request;
   const declaredBytes = Number(headers["content-length"] ?? 0);
@@ -20,14 +29,14 @@ export function trackBody(response: ServerResponse, refuse: (error: RequestError
 
   function disconnect(): void {
     state = "refused";
-    const message = "this member is receiving too many large requests at once: send this one again";
+    const message = describeLimit("buffers");
     refuse(new RequestError({ code: "request.tooMany", retryAfterMs: 1_000 }, message));
   }
 
   function track(): void {
     if (state === "new") onResponseOver(response, () => incompleteMessages.release(request));
     state = "tracked";
-    const address = getClientNetwork(request);
+    const address = `${isPublic ? "public " : ""}${getClientNetwork(request)}`;
     incompleteMessages.track(request, { address, bytes, disconnect });
   }
 

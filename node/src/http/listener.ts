@@ -38,6 +38,7 @@ export type ListenerOptions = Pick<AppOptions, "count" | "log"> & {
   readonly limits: ListenerLimits;
   /** Addresses and networks whose connections must begin with a PROXY header. */
   readonly proxyProtocolFrom?: readonly string[];
+  readonly isPublic?: boolean;
   /** Added to the refusals that no router sees. */
   readonly refusalHeaders?: HttpResponse["headers"];
 };
@@ -125,12 +126,16 @@ export function limitBody(
   connections: Connections,
   options: ListenerOptions,
 ): void {
-  trackBody(response, (error) => {
-    const { socket } = response.req;
-    const isNext = connections.currentResponse(socket) === response && !response.headersSent;
-    if (isNext) refuse(socket, error, options);
-    else socket.destroy();
-  });
+  trackBody(
+    response,
+    (error) => {
+      const { socket } = response.req;
+      const isNext = connections.currentResponse(socket) === response && !response.headersSent;
+      if (isNext) refuse(socket, error, options);
+      else socket.destroy();
+    },
+    options.isPublic,
+  );
 }
 
 /** @returns a function that closes the connections that still wait for their header */

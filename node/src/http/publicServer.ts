@@ -7,8 +7,10 @@
  * Safety assumes: anyone can connect, including the host. So every caller is anonymous, and the router has no handler
  * that the client port would deny to a stranger.
  */
+
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import { quoted } from "../errors.ts";
+import { recordRefusal } from "../runtime/calls/loadLimits.ts";
 import { trackRepeatedFailures } from "../runtime/lib/repeatedFailures.ts";
 import { healthCheckEveryMs, tolerateFailures } from "../runtime/report/healthFile.ts";
 import { createApp } from "./app.ts";
@@ -65,10 +67,7 @@ const preflight = {
   "access-control-max-age": "600",
 } as const;
 
-/**
- * @param guard the client port's, so that both ports share one limit on calls
- * @returns a function that closes the port for good, and resolves once its connections are closed
- */
+/** @returns a function that closes the port for good, and resolves once its connections are closed */
 export function servePublicRoutes(
   options: PublicOptions,
   guard: Guard,
@@ -77,8 +76,13 @@ export function servePublicRoutes(
   const { limits, log, service } = options;
   const server = createListener(limits, () => false);
   server.maxConnections = connectionsMax;
-  const admitStream = createStreamLimit(streamsMax, log);
-  serveRequests(server, { ...options, admitStream, refusalHeaders: anyOrigin }, guard, routes);
+  const admitStream = createStreamLimit(streamsMax);
+  serveRequests(
+    server,
+    { ...options, admitStream, isPublic: true, refusalHeaders: anyOrigin },
+    guard,
+    routes,
+  );
   const closeWaiting = readProxyHeaders(server, options);
   const failures = trackRepeatedFailures();
   const shouldListen = tolerateFailures(() => {
@@ -158,6 +162,7 @@ function serveRequests(
     connectionLimit.setBusyCheck(socket, () => connections.currentResponse(socket) !== null);
   });
   server.on("drop", () => {
+    recordRefusal("connections");
     count("http_connections_dropped_total", { reason: "too-many" });
     connectionLimit.closeIdleConnections();
   });

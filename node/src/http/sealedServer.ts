@@ -9,7 +9,7 @@
 import { once } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { service as defineService } from "../framework/service.ts";
-import { overloaded } from "../runtime/calls/calls.ts";
+import { createOverloadError } from "../runtime/calls/calls.ts";
 import { createCommandBudget } from "../runtime/calls/commandBudget.ts";
 import { clientMsMax, clientWork } from "../runtime/lib/clientWork.ts";
 import { sealResponse } from "../sealed/call.ts";
@@ -59,7 +59,7 @@ export function createSealedServer(options: AppOptions & ListenerOptions): Seale
     isFresh: tickets.isFresh,
     getSecrets: () => service.getServiceContext(signer),
   });
-  const queue = createFairQueue(waitingMax);
+  const queue = createFairQueue(waitingMax, "sealedCalls");
   const budget = createCommandBudget();
   let sliceEndsMs = 0;
 
@@ -78,7 +78,7 @@ export function createSealedServer(options: AppOptions & ListenerOptions): Seale
     const { req: request } = response;
     // No browser pipelines. Otherwise one connection could hold many places in the queue, and many streams.
     if (response.socket === null)
-      throw overloaded("this connection has another request in progress");
+      throw createOverloadError("this connection has another request in progress");
     const signal = signalDisconnect(response);
     const sealed = await readSealedBody(request);
     const bytes = Math.max(sealed.length, callBytesMin);

@@ -16,6 +16,7 @@ import type { Moment, Store } from "../store/store.ts";
 import type { SpaceName } from "../store/writes.ts";
 import type { AdmitAnchoredCall } from "./anchoring/types.ts";
 import type { BootProof, GracePeriods, VerifyWorkload } from "./attestation.ts";
+import type { RecentRefusals } from "./calls/loadLimits.ts";
 import type { ClockStatus } from "./clock/clusterClock.ts";
 import type { MandateStart } from "./contract/mandates.ts";
 import type { EffectsReport } from "./hosting/effectsReport.ts";
@@ -482,6 +483,8 @@ export type LiveReport = {
   readonly loopDelayMs: number | null;
   /** Clients' calls in flight; null if they are neither limited nor counted. */
   readonly calls: CallsInFlight | null;
+  /** The limits on load that have refused a client in the last ten minutes. */
+  readonly refusals?: readonly RecentRefusals[];
   /** How fast this node has been lately; null if it is not measured. */
   readonly timings: Timings | null;
   /** null until the member has started. */

@@ -1,6 +1,7 @@
 import type { HttpServer } from "../http/server.ts";
 import type { Backups } from "../runtime/backup/backups.ts";
 import { createNodeApi } from "../runtime/calls/createNodeApi.ts";
+import { monitorRefusals } from "../runtime/calls/loadLimits.ts";
 import type { NodeApi } from "../runtime/nodeApi.ts";
 import {
   availableNames,
@@ -48,6 +49,7 @@ export async function serveClients(
     metrics: async () => metrics.render(),
     count,
     loopDelayMs: metrics.loopDelayMs,
+    listRefusals: monitorRefusals(log.child({ part: "load" }), context.signal),
   });
   const service = isDebug ? withCallLogging(nodeApi, log.child({ part: "calls" })) : nodeApi;
   const { backups, restores, privateSeal } = await createBackupParts(context, service);

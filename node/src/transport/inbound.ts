@@ -1,8 +1,10 @@
 /** Incoming channels: at most one for each boot, and a few boots for each member. */
+
 import type { TLSSocket } from "node:tls";
 import type { Message } from "../consensus/message.ts";
 import type { Boot, BootKey } from "../consensus/state/ids.ts";
 import { ClusterError } from "../errors.ts";
+import { recordRefusal } from "../runtime/calls/loadLimits.ts";
 import type { PeerRequest, PeerResponse } from "../runtime/ports.ts";
 import { oldestVersion } from "../stateMachine/clusterVersion.ts";
 import { decodeFrame, type Frame } from "./codec.ts";
@@ -110,6 +112,7 @@ function createFrameHandler(
 
   async function handleRequest(id: number, request: PeerRequest): Promise<void> {
     if (inFlight >= limits.requestsMax) {
+      recordRefusal("calls");
       respond(id, { kind: "failed", fault: { code: "overloaded", retryAfterMs: 1_000 } });
       return;
     }

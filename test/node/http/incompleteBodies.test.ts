@@ -13,7 +13,7 @@ test("incomplete bodies beyond 64 MiB are refused with 429, and other requests a
     socket.write(part);
     return once(socket, "data");
   });
-  expect(String(await Promise.race(responses))).toMatch(/^HTTP\/1.1 429 .*too many large/s);
+  expect(String(await Promise.race(responses))).toMatch(/^HTTP\/1.1 429 .*fill their memory/s);
   const response = await fetch(`http://${host}:${server.port}/increment`, { method: "POST" });
   expect(response.status).toBe(200);
 });

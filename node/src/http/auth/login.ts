@@ -19,7 +19,8 @@ import {
   recoverHashSigner,
   verifyContractSignature,
 } from "../../lib/walletSignature.ts";
-import { CallError, overloaded } from "../../runtime/calls/calls.ts";
+import { CallError, createOverloadError } from "../../runtime/calls/calls.ts";
+import { recordRefusal } from "../../runtime/calls/loadLimits.ts";
 import type { NodeApi } from "../../runtime/nodeApi.ts";
 import { isAnyVersionUser } from "../../stateMachine/etcd/anyVersion.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
@@ -142,8 +143,10 @@ function rateLimited(call: CallContract, nowMs: () => number): CallContract {
     // An address without code returns no data, whatever the signature, so further attempts need not count towards the
     // rate limit.
     if (calls.some((earlier) => earlier.to === to && earlier.isEmpty)) return null;
-    if (calls.length >= callsMax)
-      throw overloaded(`${reasonPrefix} more than ${callsMax} times a minute`);
+    if (calls.length >= callsMax) {
+      recordRefusal("slowCalls");
+      throw createOverloadError(`${reasonPrefix} more than ${callsMax} times a minute`);
+    }
     const record = { to, atMs: nowMs(), isEmpty: false };
     calls = [...calls, record];
     const result = await call(to, data).catch((error: unknown) => {

@@ -41,7 +41,7 @@ export function createSessionCheck(
   sites: readonly string[],
   generationSize = 50_000,
 ): CheckSession {
-  const queue = createFairQueue(waitingMax);
+  const queue = createFairQueue(waitingMax, "sessions");
   let recent = new Set<string>();
   let older = new Set<string>();
 

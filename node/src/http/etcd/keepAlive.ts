@@ -1,5 +1,6 @@
 /** etcd's LeaseKeepAlive stream: forwards the client's renewals to the leader. */
 
+import { recordRefusal } from "../../runtime/calls/loadLimits.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { encodeLeaseId } from "../../stateMachine/etcd/keyValues.ts";
 import { leaseRecordKey } from "../../stateMachine/etcd/leases.ts";
@@ -94,6 +95,7 @@ export function keepAlive(
       // One batch needs no reservation, so that a flood of watches cannot make leases expire.
       const { length } = pendingRequests;
       if (length >= waitingMax || (length >= batchMax && !memory.reserve(requestBytes))) {
+        recordRefusal("calls");
         responseStream.end(new EtcdError("tooManyRequests"));
         return;
       }

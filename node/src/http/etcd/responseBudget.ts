@@ -6,7 +6,9 @@
  * megabytes, so a very slow client cannot be told apart from one that has stalled. A client that trickles is
  * disconnected too, once it has had its memory for five minutes.
  */
+
 import { sizeBudget } from "../../lib/memoryLimit.ts";
+import { recordRefusal } from "../../runtime/calls/loadLimits.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { measureKeyValues } from "../../stateMachine/etcd/keyValues.ts";
 import { largeResponseBytes } from "../../stateMachine/etcd/range.ts";
@@ -96,12 +98,12 @@ export function createResponseBudget({
         allocate(consumer, bytes);
         return null;
       }
-      if (waiting.size >= waitingMax) return Promise.reject(new EtcdError("noAnswerRoom"));
+      if (waiting.size >= waitingMax) return Promise.reject(refuseForLackOfRoom());
       return new Promise((resolve, reject) => {
         const abortSignal = toAbortSignal(signal);
         const onAbort = (): void => {
           waiting.delete(waiter);
-          reject(new EtcdError("noAnswerRoom"));
+          reject(refuseForLackOfRoom());
           admitWaiters();
         };
         const start = (): void => {
@@ -115,6 +117,11 @@ export function createResponseBudget({
       });
     },
   };
+}
+
+function refuseForLackOfRoom(): EtcdError {
+  recordRefusal("largeReads");
+  return new EtcdError("noAnswerRoom");
 }
 
 const rangeBudget = createResponseBudget({

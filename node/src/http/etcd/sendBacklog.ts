@@ -7,6 +7,7 @@
 
 import type { ServerResponse } from "node:http";
 import { sizeBudget } from "../../lib/memoryLimit.ts";
+import { type LoadLimit, recordRefusal } from "../../runtime/calls/loadLimits.ts";
 import { toClientNetwork } from "../../runtime/network/addresses.ts";
 import { getRemoteAddress } from "../../runtime/network/proxyProtocol.ts";
 
@@ -35,7 +36,7 @@ export type SendBacklog = {
 /**
  * @param bytesMax the limit for all clients together. A single client may exceed it, because one response may be larger
  */
-export function createSendBacklog(bytesMax: number): SendBacklog {
+export function createSendBacklog(bytesMax: number, limit: LoadLimit = "buffers"): SendBacklog {
   const entries = new Map<object, BacklogEntry>();
   /** The buffered bytes and the clients of each address. The client that has lagged for longest comes first. */
   const addresses = new Map<string, { bytes: number; readonly clients: Set<object> }>();
@@ -64,6 +65,7 @@ export function createSendBacklog(bytesMax: number): SendBacklog {
   }
 
   function disconnectSlowest(): void {
+    recordRefusal(limit);
     for (const slowest of findLargest().clients) {
       const entry = entries.get(slowest);
       release(slowest);
@@ -85,7 +87,10 @@ export function createSendBacklog(bytesMax: number): SendBacklog {
     const addedBytes = entry.bytes - (entries.get(client)?.bytes ?? 0);
     const ownBytes = (addresses.get(entry.address)?.bytes ?? 0) + addedBytes;
     while (totalBytes + addedBytes > usableBytes) {
-      if (findLargest().bytes <= ownBytes) return false;
+      if (findLargest().bytes <= ownBytes) {
+        recordRefusal(limit);
+        return false;
+      }
       disconnectSlowest();
     }
     track(client, entry);

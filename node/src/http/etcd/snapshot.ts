@@ -3,7 +3,9 @@
  * snapshot in this cluster's own format, zero padding to a multiple of 512 bytes, and the SHA-256 of both, which
  * clients check. stateMachine/etcd/snapshotKeys.ts selects the internal keys in it.
  */
+
 import { createHash } from "node:crypto";
+import { recordRefusal } from "../../runtime/calls/loadLimits.ts";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { snapshotResponse } from "../../stateMachine/etcd/maintenanceSchema.ts";
@@ -91,6 +93,7 @@ export function snapshot(
       if (hasRequest) return;
       hasRequest = true;
       if (activeCopies >= copiesMax) {
+        recordRefusal("backups");
         responses.end(new EtcdError("tooManyRequests"));
         return;
       }

@@ -28,7 +28,9 @@ export function openStreamMemory(
   { service, address, signal }: Call,
   onEvicted: (error: EtcdError) => void,
 ): StreamMemory {
-  const budget = budgets.getOrInsertComputed(service, () => createSendBacklog(streamBytesMax));
+  const budget = budgets.getOrInsertComputed(service, () =>
+    createSendBacklog(streamBytesMax, "watches"),
+  );
   let heldBytes = 0;
   let isOpen = !signal.aborted;
 

@@ -5,7 +5,9 @@
  * requests from the same address for the same name. Among those requests the newest runs first, so that a burst does
  * not block later requests.
  */
+
 import { overloaded } from "../../runtime/calls/calls.ts";
+import type { LoadLimit } from "../../runtime/calls/loadLimits.ts";
 import { createRoundRobin } from "./roundRobin.ts";
 
 export type Requester = {
@@ -25,7 +27,7 @@ export type FairQueue = <Result>(
 type Task = { readonly run: () => Promise<void>; readonly refuse: (error: Error) => void };
 
 /** @param waitingMax when more requests are queued, one from the address with the most queued requests is refused */
-export function createFairQueue(waitingMax: number): FairQueue {
+export function createFairQueue(waitingMax: number, limit: LoadLimit = "slowCalls"): FairQueue {
   const waiting = createRoundRobin<string, Task>();
   let isBusy = false;
 
@@ -38,14 +40,11 @@ export function createFairQueue(waitingMax: number): FairQueue {
   return ({ address, name, signal }, work) =>
     new Promise((resolve, reject) => {
       const run = async (): Promise<void> => {
-        if (signal.aborted) reject(overloaded("the request expired in the queue"));
+        if (signal.aborted) reject(overloaded(limit));
         else await work().then(resolve, reject);
       };
       waiting.add(address, name, { run, refuse: reject });
-      if (waiting.size() > waitingMax) {
-        const refusal = overloaded(`${waitingMax} requests of this kind are already queued`);
-        waiting.takeFromLargest()?.refuse(refusal);
-      }
+      if (waiting.size() > waitingMax) waiting.takeFromLargest()?.refuse(overloaded(limit));
       if (!isBusy) void drain();
     });
 }

@@ -40,12 +40,15 @@ export type Guard = {
 };
 
 /** Wraps the service in concurrency limits. Its methods throw CallError overloaded before they start any work. */
-export function guardService(service: NodeApi, limits: ConcurrencyBounds = callLimits): Guard {
+export function guardService(
+  service: NodeApi,
+  limits: ConcurrencyBounds = callLimits,
+  budget = createCommandBudget(),
+): Guard {
   const nowMs = () => performance.now();
   const writes = createConcurrencyLimit(limits, nowMs);
   const reads = createConcurrencyLimit(limits, nowMs);
   const proofs = createConcurrencyLimit(fixedLimit(proofsMax), nowMs);
-  const budget = createCommandBudget();
 
   /** @param bytes the size of a command; 0 for other calls */
   async function runLimited<T>(
@@ -53,7 +56,7 @@ export function guardService(service: NodeApi, limits: ConcurrencyBounds = callL
     call: () => Promise<T>,
     bytes = 0,
   ): Promise<T> {
-    if (!limit.hasCapacity()) throw overloaded(`${limit.allowed()} calls are already in progress`);
+    if (!limit.hasCapacity()) throw overloaded(limit === proofs ? "slowCalls" : "calls");
     if (bytes > 0) budget.reserve(bytes);
     const startedMs = nowMs();
     let outcome: CallOutcome = "completed";

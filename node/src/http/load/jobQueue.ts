@@ -27,7 +27,7 @@ export function createJobQueue(waitingMax: number): JobQueue {
 
   function inSteps<Result>(steps: Steps<Result>): Promise<Result> {
     if (waiting.length >= waitingMax) {
-      return Promise.reject(overloaded(`${waitingMax} requests of this kind are already queued`));
+      return Promise.reject(overloaded("slowCalls"));
     }
     return new Promise((resolve, reject) => {
       waiting.push(runAndSettle(steps, resolve, reject));

@@ -1,9 +1,11 @@
 /**
  * Limits the requests per second for each user, or for the address of anonymous clients, over HTTP and gRPC together.
  */
+
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
+import { recordRefusal } from "../../runtime/calls/loadLimits.ts";
 import { toClientNetwork } from "../../runtime/network/addresses.ts";
 import { getRemoteAddress } from "../../runtime/network/proxyProtocol.ts";
 import type { NodeApi } from "../../runtime/nodeApi.ts";
@@ -70,6 +72,7 @@ export function createRateLimit(
   }
 
   function tooManyRequests(retryAfterMs: number): RequestError {
+    recordRefusal("rate");
     const limit = `expected at most ${requestsMax} requests per second from one caller (RATE_LIMIT)`;
     const message = `${limit}; retry in ${Math.ceil(retryAfterMs)} ms`;
     return new RequestError({ code: "request.tooMany", retryAfterMs }, message);

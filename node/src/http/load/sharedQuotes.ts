@@ -40,7 +40,7 @@ export function createSharedQuotes(service: Pick<NodeApi, "attestation">): Share
 
   return async (nonce, address) => {
     const release = places.tryAcquire(address);
-    if (release === null) throw overloaded("too many requests already wait for a quote");
+    if (release === null) throw overloaded("slowCalls");
     const batch = waiting.find(({ nonces }) => nonces.length < sharedNoncesMax) ?? addBatch();
     batch.nonces.push(nonce);
     return await batch.result.finally(release);

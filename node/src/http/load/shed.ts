@@ -1,7 +1,9 @@
 /** Load shedding: refuses calls as cheaply as possible, before the body is read, and with prepared responses. */
+
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { AnyService } from "../../framework/anyService.ts";
-import { overloaded } from "../../runtime/calls/calls.ts";
+import { createOverloadError } from "../../runtime/calls/calls.ts";
+import { describeLimit, recordRefusal } from "../../runtime/calls/loadLimits.ts";
 import type { Count } from "../../runtime/ports.ts";
 import { problemResponse } from "../message/problem.ts";
 import { writeResponse } from "../message/requestId.ts";
@@ -21,7 +23,7 @@ export function createShed(
 ): Shed {
   const limitsByRoute = mapLimitsByRoute(services, writes, reads);
   const prepared = Array.from({ length: preparedCount }, () =>
-    problemResponse(overloaded("more calls are in progress than the node can serve in time")),
+    problemResponse(createOverloadError(describeLimit("calls"))),
   );
   const rotation = createSocketRotation(turnLimits);
   let preparedIndex = 0;
@@ -36,6 +38,7 @@ export function createShed(
     preparedIndex = (preparedIndex + 1) % prepared.length;
     const refusal = prepared[preparedIndex];
     if (refusal === undefined) return false;
+    recordRefusal("calls");
     count("http_requests_total", { path, status: "503" });
     writeResponse(response, refusal);
     return true;

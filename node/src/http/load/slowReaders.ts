@@ -8,8 +8,10 @@
  * This costs a few array operations per request. All connections are checked every `checkMs`, and after a certain
  * amount of response bytes.
  */
+
 import type { Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
+import { recordRefusal } from "../../runtime/calls/loadLimits.ts";
 import type { Count } from "../../runtime/ports.ts";
 import { type LingerLimits, linger } from "./linger.ts";
 
@@ -78,6 +80,7 @@ export function watchConnections(
       if (bytes > 0) unsent.push({ socket, bytes });
     }
     if (totalBytes <= limits.unsentBytesMax) return;
+    recordRefusal("buffers");
     for (const { socket, bytes } of unsent.sort((a, b) => b.bytes - a.bytes)) {
       drop(socket, "unsent");
       totalBytes -= bytes;

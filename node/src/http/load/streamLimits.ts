@@ -1,22 +1,13 @@
 /** Keeps the open watches of services from taking the connections and the time that short calls need. */
 import { overloaded } from "../../runtime/calls/calls.ts";
-import { trackRepeatedFailures } from "../../runtime/lib/repeatedFailures.ts";
-import type { Log } from "../../runtime/ports.ts";
 
 /** @returns a function to call once, when the stream has ended @throws CallError overloaded */
 export type AdmitStream = () => () => void;
 
-export function createStreamLimit(streamsMax: number, log: Log): AdmitStream {
-  const failures = trackRepeatedFailures();
+export function createStreamLimit(streamsMax: number): AdmitStream {
   let openCount = 0;
   return () => {
-    if (openCount >= streamsMax) {
-      log[failures.chooseLevel("full")](
-        { streamsMax },
-        "a watch was refused, because the public port holds all that it can; add members to serve more pages",
-      );
-      throw overloaded(`${streamsMax} watches are already open at this member`);
-    }
+    if (openCount >= streamsMax) throw overloaded("watches");
     openCount += 1;
     return () => {
       openCount -= 1;

@@ -102,7 +102,7 @@ export async function proof(
   );
   if (!isPublic) await requireRoot(dependencies, context);
   const release = dependencies.proofShares.tryAcquire(getClientNetwork(context.env?.incoming));
-  if (release === null) throw overloaded("too many proof requests are already in progress");
+  if (release === null) throw overloaded("slowCalls");
   const signed = await dependencies.service.proof(key).finally(release);
   // Check again, because the proof may be for a later state, in which this caller is no longer root.
   if (!isPublic || signed.proof.held === null) await requireRoot(dependencies, context);

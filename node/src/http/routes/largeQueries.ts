@@ -45,7 +45,7 @@ export async function runInTurnIfLarge<Result>(
     // The service may have caught the refusal, so nothing of an abandoned run is used.
     if (!place.wait) return await first;
     await place.wait.catch(() => {
-      throw overloaded("too many large queries are waiting for this member's memory");
+      throw overloaded("largeReads");
     });
     return await run(() => undefined);
   } finally {

@@ -6,9 +6,11 @@
  *
  * Liveness assumes: a client that reads nothing for a while is disconnected, so it cannot block the node.
  */
+
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
+import { recordRefusal } from "../../runtime/calls/loadLimits.ts";
 import { printable } from "../../runtime/lib/printable.ts";
 import type { LiveReport, NodeApi } from "../../runtime/nodeApi.ts";
 import type { Count } from "../../runtime/ports.ts";
@@ -95,7 +97,10 @@ export function serveLive(
       clearInterval(timer);
       timer = null;
     });
-    if (clients.size > limits.streamsMax) drop(findClientToDrop(clients), "too-many");
+    if (clients.size > limits.streamsMax) {
+      recordRefusal("webSockets");
+      drop(findClientToDrop(clients), "too-many");
+    }
     timer ??= setInterval(poll, limits.pollIntervalMs).unref();
     client.socket.send(formatReport(live()));
   }

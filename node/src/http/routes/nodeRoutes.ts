@@ -207,7 +207,7 @@ export const nodeRoutes: readonly Endpoint[] = [
     about:
       "the console's data, with the reason for each part that is null; over a WebSocket, once a second",
     details:
-      "It includes the latest elections, the store's size in `storage`, the roles that the contract grants in `contract.grants`, the leader's `failingEffects`, this node's `serviceFailures`, and recent latencies in `timings`. A WebSocket also gets it whenever the leader changes.",
+      "It includes the latest elections, the store's size in `storage`, the roles that the contract grants in `contract.grants`, the leader's `failingEffects`, this node's `serviceFailures`, its `refusals` for load, and recent latencies in `timings`. A WebSocket also gets it whenever the leader changes.",
     query: {
       member:
         "a member's wallet in lower case: returns that member's data, or null if it sends none",

@@ -54,7 +54,7 @@ export async function admission(
   if (Object.keys(proof).length === 0)
     return jsonResponse(await admission.createChallenge(getCredentials(context).socket));
   const release = admissionShares.tryAcquire(getClientNetwork(context.env?.incoming));
-  if (release === null) throw overloaded("too many sign-ins are already in progress");
+  if (release === null) throw overloaded("slowCalls");
   // Parsing an event log takes milliseconds and the sender is not authenticated yet, so this goes through the job
   // queue.
   return jsonResponse(await jobs(() => admission.verifyProof(proof)).finally(release));

@@ -9,6 +9,7 @@ import { type IncomingMessage, STATUS_CODES } from "node:http";
 import type { Duplex } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
 import { sizeBudget } from "../../lib/memoryLimit.ts";
+import { recordRefusal } from "../../runtime/calls/loadLimits.ts";
 import { getClientNetwork } from "../clientAddress.ts";
 
 /** Maximum number of unsent bytes, for all streams together. */
@@ -33,6 +34,7 @@ export function serveTableSockets(
    */
   function makeRoomFor(network: string): boolean {
     if (networks.size < streamsMax) return true;
+    recordRefusal("webSockets");
     const byNetwork = Map.groupBy(networks.keys(), (client) => networks.get(client));
     const largestGroup = [...byNetwork.values()].reduce((a, b) => (b.length > a.length ? b : a));
     const [oldest] = largestGroup;
@@ -53,7 +55,9 @@ export function serveTableSockets(
       (one, other) => one.bufferedAmount - other.bufferedAmount,
     )) {
       unsent += client.bufferedAmount;
-      if (unsent > unsentBytesMax) client.terminate();
+      if (unsent <= unsentBytesMax) continue;
+      recordRefusal("buffers");
+      client.terminate();
     }
   }
 

@@ -92,8 +92,7 @@ export function createBackups(options: BackupsOptions): Backups {
           "a backup would leave the enclave unencrypted: create a key with `age-keygen`, and deploy the members with its public key in BACKUP_RECIPIENTS";
         throw new CallError({ code: "command.refused", reason }, reason);
       }
-      if (openCount >= openBackupsMax)
-        throw overloaded(`this member is already writing ${openCount} backups`);
+      if (openCount >= openBackupsMax) throw overloaded("backups");
       openCount += 1;
       try {
         const state = await (request.isRescue === true ? readRescuedState : readState)(options);

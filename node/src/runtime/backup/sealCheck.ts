@@ -66,8 +66,7 @@ export function createSealCheck(privateSeal: PrivateSeal, sha256: Sha256): Check
   return async (claim, readFrame) => {
     const problem = await clientWork.runLater(() => checkSignature(privateSeal, claim));
     if (problem !== null || claim.digest === undefined) return problem;
-    if (openFrames >= openFramesMax)
-      throw overloaded(`this member is already checking ${openFrames} backups`);
+    if (openFrames >= openFramesMax) throw overloaded("backups");
     openFrames += 1;
     try {
       const records = await privateSeal.decrypt(await readFrame());

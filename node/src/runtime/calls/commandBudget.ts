@@ -2,21 +2,19 @@
 import { findUsableBytes, sizeBudget } from "../../lib/memoryLimit.ts";
 import { overloaded } from "./calls.ts";
 
-/** At its full size, there is room for 64 of the largest commands. */
-const budgetBytes = sizeBudget(98);
-
 export type CommandBudget = {
   /** @throws CallError overloaded if the budget is used up; in that case no bytes are reserved */
   reserve(bytes: number): void;
   release(bytes: number): void;
 };
 
-export function createCommandBudget(): CommandBudget {
+/** By default, and at its full size, there is room for 64 of the largest commands. */
+export function createCommandBudget(budgetBytes = sizeBudget(98)): CommandBudget {
   let usedBytes = 0;
   return {
     reserve(bytes) {
       if (usedBytes + bytes > findUsableBytes(budgetBytes, bytes)) {
-        throw overloaded(`${budgetBytes / 2 ** 20} MiB of writes are already in progress`);
+        throw overloaded("buffers");
       }
       usedBytes += bytes;
     },

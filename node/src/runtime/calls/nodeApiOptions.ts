@@ -1,7 +1,9 @@
 /** The options of `createNodeApi`, which it passes on to its parts. */
+
 import type { Attestation, NodeApi } from "../nodeApi.ts";
 import type { NodeState } from "../nodeState.ts";
 import type { Count } from "../ports.ts";
+import type { RecentRefusals } from "./loadLimits.ts";
 
 export type NodeApiOptions = {
   readonly nodeState: NodeState;
@@ -16,4 +18,5 @@ export type NodeApiOptions = {
   readonly metrics: () => Promise<string>;
   readonly count: Count;
   readonly loopDelayMs: () => number | null;
+  readonly listRefusals?: () => readonly RecentRefusals[];
 };

@@ -18,8 +18,7 @@ export function createThrottle(
   let ready: Promise<unknown> = Promise.resolve();
   let waiting = 0;
   return (work) => {
-    if (waiting >= waitingMax)
-      return Promise.reject(overloaded(`${waiting} reads of this kind are already waiting`));
+    if (waiting >= waitingMax) return Promise.reject(overloaded("slowCalls"));
     waiting += 1;
     let tookMs = 0;
     const result = ready.then(() => {

@@ -4,6 +4,7 @@ import { entryAt } from "../../consensus/state/log.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
 import { rootRole } from "../../stateMachine/etcd/rights.ts";
 import type { Usage } from "../../stateMachine/quota.ts";
+import type { RecentRefusals } from "../calls/loadLimits.ts";
 import type {
   ContractSummary,
   LiveReport,
@@ -47,6 +48,7 @@ export type LiveOptions = {
   readonly nowMs: () => number;
   readonly wallMs: () => number;
   readonly loopDelayMs: () => number | null;
+  readonly listRefusals?: () => readonly RecentRefusals[];
 };
 
 /** @returns a function that makes the report; all callers get the same rate of writes */
@@ -55,6 +57,7 @@ export function createLiveReporter({
   nowMs,
   wallMs,
   loopDelayMs,
+  listRefusals,
 }: LiveOptions): () => LiveReport {
   const writesPerSecond = createRate(nowMs);
   return () => {
@@ -77,6 +80,7 @@ export function createLiveReporter({
       unanchored: replica?.status === "normal" ? measureUnanchored(replica, view, wallMs()) : null,
       loopDelayMs: loopDelayMs(),
       calls: null,
+      ...(listRefusals && { refusals: listRefusals() }),
       timings: nodeState.timings.report(peerWallets, mandates),
       storage: measureStorage(nodeState),
       ...(failingEffects && { failingEffects }),

@@ -77,7 +77,7 @@ test("open requests have 64 MiB, in which JSON counts for more, and small reques
 test("large commands leave room for a keep-alive", () => {
   const budget = createCommandBudget();
   for (let count = 0; count < 47; count += 1) budget.reserve(mebibyte);
-  expect(() => budget.reserve(mebibyte)).toThrow("49 MiB of writes");
+  expect(() => budget.reserve(mebibyte)).toThrow("fill their memory");
   expect(() => budget.reserve(30)).not.toThrow();
 });
 

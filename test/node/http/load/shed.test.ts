@@ -99,7 +99,7 @@ test("a linearizable read over the limit is refused, and a local read is not", a
   }
   second.write(get("/counter?consistency=local"));
   expect(await nextResponse(second)).toMatch(/^HTTP\/1\.1 200 /);
-  waiting.reject(overloaded("the end of this test"));
+  waiting.reject(overloaded("calls"));
 });
 
 test("a connection stays usable after many refusals", async () => {

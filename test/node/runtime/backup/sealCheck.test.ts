@@ -100,7 +100,7 @@ test("a member reads a frame only under a valid signature, and at most two at on
 
   const checks = [backups.checkSeal(claim, read), backups.checkSeal(claim, read)];
   await expect.poll(() => read.mock.calls.length).toBe(2);
-  await expect(backups.checkSeal(claim, read)).rejects.toThrow("already checking 2");
+  await expect(backups.checkSeal(claim, read)).rejects.toThrow("too many backups");
   frame.resolve(new Uint8Array(1));
   await Promise.all(checks);
   expect(await backups.checkSeal(claim, read)).toBe("unreadable");

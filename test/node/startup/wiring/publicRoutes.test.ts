@@ -282,7 +282,10 @@ test("watches have their own limit on the public port, and leave room for calls 
   const streams = await Promise.all(Array.from({ length: 12 }, watch));
   expect(new Set(streams.map(({ status }) => status))).toEqual(new Set([200]));
   expect(await (await watch()).json()).toMatchObject({ status: 503, code: "overloaded" });
-  expect(JSON.stringify(node.lines)).toContain("a watch was refused");
+  expect(JSON.stringify(node.lines)).toContain("because too many watches are open");
+  expect((await node.request("GET /ws/metrics")).body).toMatchObject({
+    refusals: [{ remedy: expect.stringContaining("NODE_MEMORY_LIMIT") }],
+  });
   expect((await request("POST /increment")).status).toBe(200);
   await streams[0]?.body?.cancel();
   await until(async () => expect((await watch()).status).toBe(200));
@@ -295,23 +298,28 @@ test("watches have their own limit on the public port, and leave room for calls 
   expect((await node.request("POST /increment")).status).toBe(200);
 });
 
-test("both ports share one limit on calls, so a flood is shed before it reaches the log", async () => {
+test("visitors have their own limit on calls, so their flood is shed and the operator is served", async () => {
   const [arrived, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  let isHeld = false;
   const callLimits = { callsMin: 1, callsInitial: 1, callsMax: 1, targetMs: 150, intervalMs: 100 };
   const startHttp: Adapters["startHttp"] = ({ service, ...options }) => {
     const command: typeof service.command = async (...args) => {
-      arrived.resolve();
-      await released.promise;
+      if (!isHeld) {
+        isHeld = true;
+        arrived.resolve();
+        await released.promise;
+      }
       return await service.command(...args);
     };
     return realAdapters.startHttp({ ...options, callLimits, service: { ...service, command } });
   };
   const { node, request } = await servePublic({}, { startHttp });
-  const first = node.request("POST /increment");
+  const first = request("POST /increment");
   await arrived.promise;
   expect((await request("POST /increment")).body).toMatchObject({ code: "overloaded" });
+  expect((await node.request("POST /increment")).body).toMatchObject({ value: 1 });
   released.resolve();
-  expect((await first).body).toMatchObject({ value: 1 });
+  expect((await first).body).toMatchObject({ value: 2 });
 });
 
 test("the port opens only once the member serves, and closes with its streams while it does not", async () => {

@@ -1,6 +1,8 @@
 /** Runs a key call as usual, and holds its outcome until an anchor covers it. gRPC and the JSON gateway share this. */
+
 import { ClusterError } from "../../../errors.ts";
 import type { AnchoredCall } from "../../../runtime/anchoring/types.ts";
+import { recordRefusal } from "../../../runtime/calls/loadLimits.ts";
 import { clientWork } from "../../../runtime/lib/clientWork.ts";
 import type { Count } from "../../../runtime/ports.ts";
 import { EtcdError } from "../../../stateMachine/etcd/errors.ts";
@@ -104,6 +106,7 @@ async function runAndWait(
 export function enterWaitingRoom(app: string, bytes: number): Reservation {
   const reservation = reserve(app, bytes);
   if (reservation !== null) return reservation;
+  recordRefusal("anchoredCalls");
   throw new EtcdError("anchorExhausted", `${roomText}: send fewer at a time`);
 }
 
