@@ -5,9 +5,9 @@ import { isRefusal, refuse } from "./refusal.ts";
 import { type JsonSchema, parseInput, toJsonSchema } from "./validation.ts";
 
 /** Like `parseInput`, but translates the names first. `z.object` would drop an untranslated field without an error. */
-export function parseInputAllowingSnakeCase(schema: z.ZodType, part: string, input: unknown) {
+export function parseInputAllowingSnakeCase(schema: z.ZodType, part: string, input: unknown, abortEarly = false) {
   try {
-    return parseInput(schema, part, fromSnakeCase(schema, input));
+    return parseInput(schema, part, fromSnakeCase(schema, input), abortEarly);
   } catch (error) {
     if (!isRefusal(error)) throw error;
     const { detail } = error.more;

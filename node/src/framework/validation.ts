@@ -6,12 +6,20 @@ type ParseResult = { readonly data: unknown } | { readonly problems: readonly st
 export type JsonSchema = z.core.JSONSchema.JSONSchema;
 type Path = readonly PropertyKey[];
 
-/** @param part the part of the request, such as "body" */
-export function parseInput(schema: z.ZodType, part: string, input: unknown): ParseResult {
+/**
+ * @param part the part of the request, such as "body"
+ * @param abortEarly stops at the first wrong type, because a large input may have a million problems
+ */
+export function parseInput(schema: z.ZodType, part: string, input: unknown, abortEarly = false): ParseResult {
   const unknownFieldsProblem = checkTooManyUnknownFields(schema, input);
   if (unknownFieldsProblem !== null) return { problems: [`${part}: ${unknownFieldsProblem}`] };
-  // A custom message in the schema takes precedence over the message generated here.
-  const parsed = schema.safeParse(input, { error: (issue) => formatIssue(schema, input, issue) });
+  let issueCount = 0;
+  const context: z.core.ParseContextInternal<z.core.$ZodIssue> = {
+    abortEarly,
+    // A custom message in the schema takes precedence over the message generated here.
+    error: (issue) => (++issueCount > describedMax ? "invalid" : formatIssue(schema, input, issue)),
+  };
+  const parsed = schema.safeParse(input, context);
   if (parsed.success) return { data: parsed.data };
   const { issues } = parsed.error;
   const problems = issues.slice(0, problemsMax).map(({ path, message }) => {
@@ -26,6 +34,8 @@ export function parseInput(schema: z.ZodType, part: string, input: unknown): Par
 
 /** Limits the problems listed, so that the size of the error response does not grow with the request. */
 const problemsMax = 20;
+/** Describing a problem is slow. The variants of a union have problems too, which are not listed. */
+const describedMax = 1_000;
 const listedUnknownFieldsMax = 5;
 
 /** Truncates one segment of a path, because clients choose some of the field names. */

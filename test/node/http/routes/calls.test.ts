@@ -294,3 +294,22 @@ test("a schema or a query that never ends fails only that request, with 500", as
   const failures = counted.filter((one) => String(one).startsWith("service_failures_total"));
   expect(failures).toHaveLength(4);
 });
+
+test("a large body with very many problems, or whose check never ends, is the caller's fault", async () => {
+  const lists = service("lists", {})
+    .command("POST /list", { body: z.array(z.object({ guest: z.string() })) }, () => undefined)
+    .command("POST /text", { body: z.string().regex(/^(a+)+$/) }, () => undefined);
+  const counted: unknown[] = [];
+  const app = createApp({ ...fixture(), services: [lists], count: (name) => counted.push(name) });
+  const post = async (path: string, body: unknown) =>
+    (await app.request(path, { method: "POST", body: JSON.stringify(body) })).json();
+  expect(await post("/list", Array(10_000).fill({}))).toMatchObject({
+    status: 400,
+    problems: ["body.0.guest: expected a text, got nothing"],
+  });
+  expect(await post("/text", `${"a".repeat(20_000)}b`)).toMatchObject({
+    status: 400,
+    detail: expect.stringContaining("too long to check"),
+  });
+  expect(counted).not.toContain("service_failures_total");
+});
