@@ -45,12 +45,14 @@ export async function* watch<Row>(
     };
     const { body, member } = await connect(connection, init, options);
     for await (const event of readEvents(body)) {
+      resumeHeaders = { "last-event-id": event.id };
+      // A heartbeat has only an id.
+      if (event.data === "") continue;
       const changes = computeChanges(event, rows);
       for (const { id, row } of changes) {
         if (row === null) rows.delete(id);
         else rows.set(id, row);
       }
-      resumeHeaders = { "last-event-id": event.id };
       if (isFirstEvent || changes.length > 0) yield { rows, changes, revision: Number(event.id) };
       isFirstEvent = false;
     }
@@ -131,7 +133,7 @@ async function* readEvents(
       if (!hasCompleteEvent) continue;
       const blocks = chunks.join("").split("\n\n");
       chunks = [blocks.pop() ?? ""];
-      yield* blocks.map(parseEvent).filter(({ data }) => data !== "");
+      yield* blocks.map(parseEvent).filter(({ id }) => id !== "");
     }
   } finally {
     await cancelStream();

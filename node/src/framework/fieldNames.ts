@@ -5,7 +5,12 @@ import { isRefusal, refuse } from "./refusal.ts";
 import { type JsonSchema, parseInput, toJsonSchema } from "./validation.ts";
 
 /** Like `parseInput`, but translates the names first. `z.object` would drop an untranslated field without an error. */
-export function parseInputAllowingSnakeCase(schema: z.ZodType, part: string, input: unknown, abortEarly = false) {
+export function parseInputAllowingSnakeCase(
+  schema: z.ZodType,
+  part: string,
+  input: unknown,
+  abortEarly = false,
+) {
   try {
     return parseInput(schema, part, fromSnakeCase(schema, input), abortEarly);
   } catch (error) {

@@ -10,7 +10,12 @@ type Path = readonly PropertyKey[];
  * @param part the part of the request, such as "body"
  * @param abortEarly stops at the first wrong type, because a large input may have a million problems
  */
-export function parseInput(schema: z.ZodType, part: string, input: unknown, abortEarly = false): ParseResult {
+export function parseInput(
+  schema: z.ZodType,
+  part: string,
+  input: unknown,
+  abortEarly = false,
+): ParseResult {
   const unknownFieldsProblem = checkTooManyUnknownFields(schema, input);
   if (unknownFieldsProblem !== null) return { problems: [`${part}: ${unknownFieldsProblem}`] };
   let issueCount = 0;

@@ -42,7 +42,7 @@ function startWatch(responders: Parameters<typeof stubMembers>[0], options: Watc
 
 test("a watch yields the table, then each change, and resumes at the next member", async () => {
   const first = streamResponse(
-    `${stateEvent(5, { dark, ü: light })}: alive\n\n${changeEvent(7, "dark", null)}`,
+    `${stateEvent(5, { dark, ü: light })}: alive\n\n${changeEvent(7, "dark", null)}: alive\nid: 8\n\n`,
   );
   const second = streamResponse(changeEvent(9, "dark", light ?? null), { ends: false });
   const { next, asked, changes } = startWatch({ [a]: [first], [b]: [second] });
@@ -54,7 +54,7 @@ test("a watch yields the table, then each change, and resumes at the next member
   const gone = [{ id: "dark", row: null }];
   expect(await next()).toEqual({ revision: 7, rows: { ü: light }, changes: gone });
   expect(await next()).toMatchObject({ revision: 9, rows: { dark: light, ü: light } });
-  expect(asked.map(({ headers }) => headers.get("last-event-id"))).toEqual([null, "7"]);
+  expect(asked.map(({ headers }) => headers.get("last-event-id"))).toEqual([null, "8"]);
   await changes.return();
 });
 

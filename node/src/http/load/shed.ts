@@ -31,6 +31,8 @@ export function createShed(
     const [path = "", search = ""] = (request.url ?? "").split("?", 2);
     const limit = limitsByRoute.get(`${request.method} ${path}`);
     if (limit === undefined || (limit === reads && !waitsForPeers(search))) return false;
+    // Streams have a limit of their own.
+    if (limit === reads && request.headers.accept === "text/event-stream") return false;
     const hasRoom = limit.hasCapacity();
     if (!hasRoom) rotation.onRefusal();
     rotation.onCall(request.socket);

@@ -91,6 +91,11 @@ export class TableCursor {
     return this.#encodeChanges(selection, byRevision);
   }
 
+  /** The revision up to which all changes have been read; null if the client needs the whole table. */
+  position(): number | null {
+    return this.#since;
+  }
+
   close(): void {
     this.#isClosed = true;
     if (this.#reader !== null) this.#feed.remove(this.#reader);

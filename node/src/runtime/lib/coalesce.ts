@@ -17,3 +17,18 @@ export function coalesce<Result>(work: () => Promise<Result>): () => Promise<Res
     return shared;
   };
 }
+
+/** Like `coalesce`, but the callers during one run of `work` share the next run, which starts after it. */
+export function coalesceInSequence<Result>(work: () => Promise<Result>): () => Promise<Result> {
+  let previous: Promise<unknown> = Promise.resolve();
+  let shared: Promise<Result> | null = null;
+  return () => {
+    if (shared !== null) return shared;
+    shared = previous.then(() => {
+      shared = null;
+      return work();
+    });
+    previous = shared.catch(() => undefined);
+    return shared;
+  };
+}

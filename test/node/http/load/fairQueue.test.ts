@@ -50,7 +50,9 @@ test("an aborted request is not run", async () => {
   const { done, ask } = createTestQueue();
   const leaving = new AbortController();
   const first = ask("home", "root");
-  const left = expect(ask("home", "anna", leaving.signal)).rejects.toThrow("too many slow requests");
+  const left = expect(ask("home", "anna", leaving.signal)).rejects.toThrow(
+    "too many slow requests",
+  );
   leaving.abort();
   await Promise.all([first, left]);
   expect(done).toEqual(["root@home"]);

@@ -108,7 +108,7 @@ function setUp({
       }
       const block = text.slice(0, text.indexOf("\n\n"));
       text = text.slice(block.length + 2);
-      if (block === ": alive") return "heartbeat";
+      if (block.startsWith(": alive")) return "heartbeat";
       const [, kind, id, data = ""] = /^event: (\w+)\nid: (\d+)\ndata: (.*)$/.exec(block) ?? [];
       return { kind, id, ...JSON.parse(data) };
     }
@@ -376,4 +376,24 @@ test("a change that the schema rejects is replaced by the whole state", async ()
   expect(await stream.next()).toEqual(state({ a: "good" }));
   await write({ texts: { a: "next" } });
   expect(await stream.next()).toEqual(change("a", "next"));
+});
+
+test("a heartbeat's id skips the writes to other tables, and a stream resumes from it", async () => {
+  const { write, open } = setUp({ health: () => ({ ok: true }) });
+  const stream = await open("/texts");
+  await write({ board: { 1: "a" } });
+  const piece = stream.readPiece();
+  vi.advanceTimersByTime(heartbeatMs);
+  const id = String(Number(stream.first.id) + 1);
+  expect(await piece).toBe(`: alive\nid: ${id}\n\n`);
+  await write({ texts: { 1: "new" } });
+  expect((await open("/texts", id)).first).toEqual(change("1", "new"));
+});
+
+test("streams that open together share their check with the leader", async () => {
+  const { open, store } = setUp();
+  const read = vi.spyOn(store, "read");
+  await Promise.all(Array.from({ length: 100 }, () => open("/texts")));
+  const checks = read.mock.calls.filter(([consistency]) => consistency === "linearizable");
+  expect([1, 2]).toContain(checks.length);
 });

@@ -10,7 +10,9 @@ test("a refusal names its setting, is logged once in ten minutes, and is reporte
   expect(overloaded("watches").message).toContain("NODE_MEMORY_LIMIT");
   nowMs = 1_000;
   overloaded("watches");
-  expect(warn.mock.calls).toEqual([[{ limit: "watches" }, expect.stringContaining("NODE_MEMORY_LIMIT")]]);
+  expect(warn.mock.calls).toEqual([
+    [{ limit: "watches" }, expect.stringContaining("NODE_MEMORY_LIMIT")],
+  ]);
   nowMs = 3_000;
   expect(listRefusals()).toMatchObject([{ cause: "too many watches are open", agoMs: 2_000 }]);
   nowMs = 601_000;
