@@ -16,6 +16,9 @@ import { rowNames } from "../lab/bench/production/rows.ts";
 import type { Comparison } from "../lab/bench/production/run.ts";
 import type { RoundTripMeasurement } from "../lab/bench/roundTrip/measure.ts";
 import { describeFigure, isLatency, readFigure } from "../lab/bench/roundTrip/report.ts";
+import { serviceLoadNames } from "../lab/bench/service/loads.ts";
+import { listServiceWarnings, tabulateService } from "../lab/bench/service/report.ts";
+import type { ServiceFigures } from "../lab/bench/service/run.ts";
 import type { StartTimes } from "../lab/bench/starts/measure.ts";
 import { tabulateStarts } from "../lab/bench/starts/report.ts";
 import { type Pages, readText } from "./manual/files.ts";
@@ -101,14 +104,31 @@ function fillPage(path: string, contents: Sections): [string, string] {
 export function productionSection(comparison: Comparison): string {
   const { idle, loads, sidecars } = comparison;
   const measured = [idle && "idle", sidecars && "sidecars", ...loads.map(({ row }) => row)];
-  const missing = rowNames.filter((row) => !measured.includes(row));
-  if (missing.length > 0) {
-    throw new Error(
-      `production.json lacks the rows ${missing.join(", ")}. Use the report of a whole run.`,
-    );
-  }
-  const warnings = listWarnings(comparison).map((warning) => `The run warned of ${warning}.`);
-  return [formatTable(tabulateComparison(comparison)), ...warnings].join("\n\n");
+  requireRows("production", rowNames, measured);
+  return formatRun([tabulateComparison(comparison)], listWarnings(comparison));
+}
+
+/** The tables, and the warnings of their run. @throws Error unless that run measured every load */
+export function serviceSection(figures: ServiceFigures): string {
+  requireRows(
+    "service",
+    serviceLoadNames,
+    figures.loads.map(({ load }) => load),
+  );
+  return formatRun(tabulateService(figures), listServiceWarnings(figures));
+}
+
+function requireRows(report: string, rows: readonly string[], measured: readonly unknown[]): void {
+  const missing = rows.filter((row) => !measured.includes(row));
+  if (missing.length === 0) return;
+  throw new Error(
+    `${report}.json lacks the rows ${missing.join(", ")}. Use the report of a whole run.`,
+  );
+}
+
+function formatRun(tables: readonly Table[], warnings: readonly string[]): string {
+  const sentences = warnings.map((warning) => `The run warned of ${warning}.`);
+  return [...tables.map(formatTable), ...sentences].join("\n\n");
 }
 
 function roundTripsTable(): Table {

@@ -6,6 +6,7 @@ import { type Workload, workloads } from "../../lab/bench/load/etcd/workloads.ts
 import { type RowName, rowNames } from "../../lab/bench/production/rows.ts";
 import type { ChainCondition } from "../../lab/bench/recovery/chain.ts";
 import { type Part, parts } from "../../lab/bench/scale/plan.ts";
+import { type ServiceLoadName, serviceLoadNames } from "../../lab/bench/service/loads.ts";
 import { blockTime, listOf } from "../../lib/arguments.ts";
 import { newCommand, UsageError } from "../../lib/command.ts";
 import { groupOptions, type OptionGroups } from "../../lib/optionGroups.ts";
@@ -51,7 +52,11 @@ export type BenchOptions = {
   readonly etcdTool: string | null;
   /** If set, only these large-store tests run. */
   readonly scale: readonly Part[] | null;
-  /** Multiplies the numbers of keys, watchers and leases in the `scale` tests. */
+  /** If set, only these loads of a service run. */
+  readonly service: readonly ServiceLoadName[] | null;
+  /** How many times larger the second cluster of `service` is. With 1 there is none. */
+  readonly growth: number;
+  /** Multiplies the amounts in the `scale` and `service` tests. */
   readonly size: number;
 };
 
@@ -66,10 +71,18 @@ const defaultChains: readonly ChainCondition[] = [0.2, 2, 12, "stopped"];
 export function parseBenchOptions(args: readonly string[]): BenchOptions {
   const parsed = command().parse(args, { from: "user" });
   const options = parsed.opts<BenchOptions>();
-  if (options.scale === null && parsed.getOptionValueSource("size") === "cli") {
-    throw new UsageError("--size applies only to --scale; add --scale, or leave --size out");
+  const isGiven = (name: keyof BenchOptions) => parsed.getOptionValueSource(name) === "cli";
+  if (options.scale === null && options.service === null && isGiven("size")) {
+    throw new UsageError(
+      "--size applies only to --scale and --service; add one, or leave --size out",
+    );
   }
-  if (options.recovery === null && parsed.getOptionValueSource("chains") === "cli") {
+  if (options.service === null && isGiven("growth")) {
+    throw new UsageError(
+      "--growth applies only to --service; add --service, or leave --growth out",
+    );
+  }
+  if (options.recovery === null && isGiven("chains")) {
     throw new UsageError(
       "--chains applies only to --recovery; add --recovery, or leave --chains out",
     );
@@ -79,14 +92,14 @@ export function parseBenchOptions(args: readonly string[]): BenchOptions {
       "--outages none applies only to --recovery; add --recovery, or leave --outages out",
     );
   }
-  const isGiven = (name: keyof BenchOptions) => parsed.getOptionValueSource(name) === "cli";
   if (options.production && options.vsEtcd) return completeComparison(options, isGiven);
   const misplaced = (["rows", "rounds", "sidecars"] as const).find(
-    (name) => isGiven(name) && (name !== "rounds" || options.etcdTool === null),
+    (name) =>
+      isGiven(name) && (name !== "rounds" || (options.etcdTool ?? options.service) === null),
   );
   if (misplaced !== undefined) {
     throw new UsageError(
-      `--${misplaced} applies only to --production --vs-etcd${misplaced === "rounds" ? ", and to --etcd-tool" : ""}; add those, or leave --${misplaced} out`,
+      `--${misplaced} applies only to --production --vs-etcd${misplaced === "rounds" ? ", --service and --etcd-tool" : ""}; add those, or leave --${misplaced} out`,
     );
   }
   if (options.recovery === null) return options;
@@ -121,6 +134,8 @@ const optionGroups: OptionGroups = {
   Clusters: ["--vs-etcd", "--production", "--tls", "--token"],
   "With --production --vs-etcd": ["--rows", "--rounds", "--sidecars"],
   "Tests that run alone": [
+    "--service",
+    "--growth",
     "--recovery",
     "--chains",
     "--outages",
@@ -135,25 +150,29 @@ const optionGroups: OptionGroups = {
   ],
 };
 
+const examples = [
+  ["bench --service", "measures a service, beside the same on etcd if that is installed"],
+  ["bench --service write,read --growth 1 --warm-up 5", "runs two of its loads, at one size"],
+  ["bench --production --vs-etcd", "compares with etcd, with TLS and logins in both"],
+  ["bench --vs-etcd --seconds 5", "compares with etcd, which must be installed"],
+  ["bench --production", "measures private keys behind sidecars, over attested TLS"],
+  [
+    "bench --recovery --vs-etcd",
+    "measures the downtime after a leader fails, and after ten outages",
+  ],
+  ["bench --outages 3 --vs-etcd", "measures only those outages, with three members"],
+  ["bench --round-trip 0,20,80 --vs-etcd", "measures members that are far apart"],
+  ["bench --overload", "sends five times the cluster's capacity"],
+  ["bench --scale", "tests large stores, and etcd too if it is installed"],
+  ["bench --scale keys,leases --size 0.01", "runs two of those tests at 1% of their size"],
+] as const;
+
 export function command(): Command {
   const bench = newCommand({
     name: "bench",
     description:
-      "Benchmarks a local three-node cluster through etcd's API: requests, watches, leases and failover.",
-    examples: [
-      ["bench --production --vs-etcd", "compares with etcd, with TLS and logins in both"],
-      ["bench --vs-etcd --seconds 5", "compares with etcd, which must be installed"],
-      ["bench --production", "measures private keys behind sidecars, over attested TLS"],
-      [
-        "bench --recovery --vs-etcd",
-        "measures the downtime after a leader fails, and after ten outages",
-      ],
-      ["bench --outages 3 --vs-etcd", "measures only those outages, with three members"],
-      ["bench --round-trip 0,20,80 --vs-etcd", "measures members that are far apart"],
-      ["bench --overload", "sends five times the cluster's capacity"],
-      ["bench --scale", "tests large stores, and etcd too if it is installed"],
-      ["bench --scale keys,leases --size 0.01", "runs two of those tests at 1% of their size"],
-    ],
+      "Benchmarks a local three-node cluster through etcd's API or a service: requests, watches, leases and failover.",
+    examples,
     exitMeanings: ["the benchmark finished", "it failed"],
   });
   const options = [
@@ -165,12 +184,12 @@ export function command(): Command {
       .default(10),
     new Option(
       "--warm-up <count>",
-      `seconds of puts before the first load, while V8 compiles the hot paths; with --production --vs-etcd a limit for each row, by default ${comparisonDefaults.warmUp}`,
+      `seconds of puts before the first load, while V8 compiles the hot paths; with --service or --production --vs-etcd a limit for each row, by default ${comparisonDefaults.warmUp}`,
     )
       .argParser((text) => wholeNumber(text, 1, 600))
       .default(10),
     new Option("--loads <list>", "which loads to run")
-      .argParser(listOf(parseWorkload))
+      .argParser(listOf(oneOf(workloads)))
       .default(workloads, workloads.join(",")),
     new Option(
       "--connections <list>",
@@ -202,16 +221,20 @@ export function command(): Command {
     anchoredOption(),
     startsOption(),
     etcdToolOption(),
+    ...serviceOptions(),
     new Option(
       "--scale [parts]",
       "run only the tests of large stores, many watchers and leases; loads run for 3 seconds",
     )
-      .argParser(listOf(parsePart))
+      .argParser(listOf(oneOf(parts)))
       .preset(parts.join(","))
       .default(null)
       .implies({ seconds: 3 })
       .conflicts(["failovers", "loads", "connections", "tls", "token", "overload", "recovery"]),
-    new Option("--size <factor>", "multiplies the numbers of keys, watchers and leases of --scale")
+    new Option(
+      "--size <factor>",
+      "multiplies the amounts of --scale and --service, such as keys and watchers",
+    )
       .argParser(parseSizeFactor)
       .default(1),
     // This comes after the options that imply --seconds, so that a conflict with them names them.
@@ -243,7 +266,7 @@ const parseChains = listOf(parseChainCondition);
 function comparisonOptions(): readonly Option[] {
   return [
     new Option("--rows <list>", `which rows to measure: ${rowNames.join(", ")}`)
-      .argParser(listOf(parseRow))
+      .argParser(listOf(oneOf(rowNames)))
       .default(rowNames, "every row"),
     new Option("--rounds <count>", "how often the systems take turns in each row")
       .argParser((text) => wholeNumber(text, 1, 100))
@@ -351,6 +374,28 @@ function etcdToolOption(): Option {
     .conflicts([...otherLoadOptions.filter((name) => name !== "vsEtcd"), ...others]);
 }
 
+function serviceOptions(): readonly Option[] {
+  const others = ["outages", "rpcCalls", "anchored", "production", "starts", "etcdTool"];
+  const unrelated = otherLoadOptions.filter((name) => name !== "vsEtcd" && name !== "seconds");
+  return [
+    new Option(
+      "--service [loads]",
+      `only measure a service, in --rounds of 1 second, with these loads: ${serviceLoadNames.join(", ")}`,
+    )
+      .argParser(listOf(oneOf(serviceLoadNames)))
+      .preset(serviceLoadNames.join(","))
+      .default(null)
+      .implies({ seconds: 1, warmUp: comparisonDefaults.warmUp })
+      .conflicts([...unrelated, ...others]),
+    new Option(
+      "--growth <factor>",
+      "--service also measures a cluster with this many times the data; 1 skips it",
+    )
+      .argParser((text) => wholeNumber(text, 1, 20))
+      .default(10),
+  ];
+}
+
 function parseProgram(path: string): string {
   if (statSync(path, { throwIfNoEntry: false })?.isFile() === true) return resolve(path);
   throw new InvalidArgumentError("Expected the program that etcd's tools/benchmark builds.");
@@ -376,10 +421,12 @@ function roundTripOption(): Option {
     ]);
 }
 
-function parseWorkload(name: string): Workload {
-  const workload = workloads.find((each) => each === name);
-  if (workload !== undefined) return workload;
-  throw new InvalidArgumentError(`Expected one or more of ${workloads.join(", ")}.`);
+function oneOf<Name extends string>(names: readonly Name[]): (text: string) => Name {
+  return (text) => {
+    const name = names.find((each) => each === text);
+    if (name !== undefined) return name;
+    throw new InvalidArgumentError(`Expected one or more of ${names.join(", ")}.`);
+  };
 }
 
 function parseChainCondition(text: string): ChainCondition {
@@ -388,18 +435,6 @@ function parseChainCondition(text: string): ChainCondition {
   throw new InvalidArgumentError(
     "Expected a list such as 0.2,12,stopped, or the single word none.",
   );
-}
-
-function parseRow(name: string): RowName {
-  const row = rowNames.find((each) => each === name);
-  if (row !== undefined) return row;
-  throw new InvalidArgumentError(`Expected one or more of ${rowNames.join(", ")}.`);
-}
-
-function parsePart(name: string): Part {
-  const part = parts.find((each) => each === name);
-  if (part !== undefined) return part;
-  throw new InvalidArgumentError(`Expected one or more of ${parts.join(", ")}.`);
 }
 
 function parseSizeFactor(text: string): number {

@@ -41,6 +41,9 @@ import { formatRpcCalls } from "../../lab/bench/rpcCalls/report.ts";
 import type { Part } from "../../lab/bench/scale/plan.ts";
 import { formatScale } from "../../lab/bench/scale/report.ts";
 import { runScale } from "../../lab/bench/scale/run.ts";
+import type { ServiceLoadName } from "../../lab/bench/service/loads.ts";
+import { formatService } from "../../lab/bench/service/report.ts";
+import { findBaseline, runService } from "../../lab/bench/service/run.ts";
 import { measureStarts } from "../../lab/bench/starts/measure.ts";
 import { tabulateStarts } from "../../lab/bench/starts/report.ts";
 import type { BenchSystem } from "../../lab/bench/subject.ts";
@@ -89,6 +92,7 @@ async function runBenchmark(options: BenchOptions): Promise<Result> {
       return await runEtcdTool(setup, { program: options.etcdTool, etcd: program }, interrupted);
     if (options.production && program !== null)
       return await runComparison(setup, program, interrupted);
+    if (options.service !== null) return await runServiceLoads(setup, options.service, interrupted);
     if (options.scale !== null) return await runScaleTests(setup, options.scale, interrupted);
     if (options.roundTrip !== null)
       return await runRoundTrips(setup, options.roundTrip, interrupted);
@@ -104,8 +108,9 @@ async function runBenchmark(options: BenchOptions): Promise<Result> {
 }
 
 /** @returns the path of the etcd program to compare with, or null if there is no comparison */
-function findEtcdProgram({ vsEtcd, scale: scaleParts }: BenchOptions): string | null {
+function findEtcdProgram({ vsEtcd, scale: scaleParts, service }: BenchOptions): string | null {
   const { PATH: path } = process.env;
+  if (service !== null) return findBaseline(path, { isRequired: vsEtcd });
   if (vsEtcd) return findEtcd(path);
   return scaleParts === null ? null : findEtcdOnPath(path);
 }
@@ -280,8 +285,32 @@ async function runComparison(
     signal,
   });
   const result = saveResults({ production: figures }, setup, formatComparison(figures));
-  if (figures.failures.length === 0) return result;
-  const error = `these rows failed: ${figures.failures.map(({ row }) => row).join(", ")}`;
+  return withFailures(
+    result,
+    "rows",
+    figures.failures.map(({ row }) => row),
+  );
+}
+
+async function runServiceLoads(
+  setup: BenchSetup,
+  loads: readonly ServiceLoadName[],
+  signal: AbortSignal,
+): Promise<Result> {
+  const { options, dataDir } = setup;
+  const etcd = setup.etcd?.program ?? null;
+  const figures = await runService({ ...options, loads, etcd, dataDir, logDir, signal });
+  const result = saveResults({ service: figures }, setup, formatService(figures));
+  return withFailures(
+    result,
+    "loads",
+    figures.failures.map(({ load }) => load),
+  );
+}
+
+function withFailures(result: Result, kind: string, names: readonly string[]): Result {
+  if (names.length === 0) return result;
+  const error = `these ${kind} failed: ${[...new Set(names)].join(", ")}`;
   return { ...result, exitCode: exitCodes.failure, document: { ...result.document, error } };
 }
 
@@ -354,10 +383,11 @@ async function runScaleTests(
     signal,
   });
   const result = saveResults({ scale: figures }, setup, formatScale(figures));
-  const failed = new Set(figures.failures.map(({ part }) => part));
-  if (failed.size === 0) return result;
-  const document = { ...result.document, error: `these parts failed: ${[...failed].join(", ")}` };
-  return { ...result, exitCode: exitCodes.failure, document };
+  return withFailures(
+    result,
+    "parts",
+    figures.failures.map(({ part }) => part),
+  );
 }
 
 function saveResults(figures: object, { options, etcd }: BenchSetup, report: string): Result {

@@ -62,7 +62,7 @@ export async function startDstackCluster(
     adaptNode = (_, command) => command,
     report = printError,
   }: DstackClusterOptions,
-): Promise<GrowableBenchSystem & { readonly cluster: Cluster }> {
+): Promise<GrowableBenchSystem & { readonly cluster: Cluster; readonly basePort: number }> {
   const basePort = await findBasePort(nodeCount);
   const network = withProxy ? await openNetwork(dataDir, basePort) : null;
   const options = {
@@ -95,6 +95,7 @@ export async function startDstackCluster(
   return {
     name: "dstack-cluster",
     cluster,
+    basePort,
     members,
     sidecars,
     addMember,

@@ -4,7 +4,7 @@ import type { PeerNetwork } from "./recovery/network.ts";
 
 export type HttpRequest = {
   readonly url: string;
-  readonly method: "GET" | "POST";
+  readonly method: "GET" | "POST" | "PUT";
   /** JSON text; `null` for none. */
   readonly body: string | null;
 };

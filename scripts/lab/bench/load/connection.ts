@@ -52,10 +52,14 @@ export function openConnection(url: URL, { onResponse, onEnd }: ConnectionEvents
 }
 
 /** Serializes a request as HTTP/1.1. The body must be ASCII. If the URL has a password, it is sent as the token. */
-export function formatRequest({ url, method, body }: HttpRequest): string {
+export function formatRequest(
+  { url, method, body }: HttpRequest,
+  headers: Readonly<Record<string, string>> = {},
+): string {
   const { host, pathname, search, password } = new URL(url);
   const token = password === "" ? "" : `authorization: Bearer ${password}\r\n`;
   const type = body === null ? "" : "content-type: application/json\r\n";
   const length = method === "GET" ? "" : `content-length: ${body?.length ?? 0}\r\n`;
-  return `${method} ${pathname}${search} HTTP/1.1\r\nhost: ${host}\r\n${token}${type}${length}\r\n${body ?? ""}`;
+  const others = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
+  return `${method} ${pathname}${search} HTTP/1.1\r\nhost: ${host}\r\n${token}${type}${length}${others.join("")}\r\n${body ?? ""}`;
 }

@@ -45,7 +45,11 @@ export async function runRound(opened: ClientsBySystem, options: RoundOptions): 
   return countCalls(callers, options);
 }
 
-async function countCalls(clients: readonly Client[], options: RoundOptions): Promise<Tally> {
+/** Each client makes at least one call. @throws Error if a connection closes */
+export async function countCalls(
+  clients: readonly Client[],
+  options: Limits & { readonly load?: Load },
+): Promise<Tally> {
   const startedMs = performance.now();
   const endMs = startedMs + options.seconds * 1_000;
   const countMax = options.count ?? Number.POSITIVE_INFINITY;
@@ -58,7 +62,7 @@ async function countCalls(clients: readonly Client[], options: RoundOptions): Pr
     onFailure() {
       failed += 1;
       // A put that failed may still cause events, so the counts cannot be trusted afterwards.
-      if (options.load.workload === "watch") clients[0]?.close();
+      if (options.load?.workload === "watch") clients[0]?.close();
     },
     shouldContinue: (nowMs) => count < countMax && nowMs < endMs,
   };

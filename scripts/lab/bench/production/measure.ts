@@ -202,7 +202,7 @@ function chooseTargets({ system: { urls }, proxy, token }: Side, leader: number)
 }
 
 /** @returns a function that reads the processor seconds that these processes have used since this call */
-function startCpuClock(processes: readonly Member[]): () => number {
+export function startCpuClock(processes: readonly Member[]): () => number {
   const readTotal = () => processes.reduce((total, each) => total + readCpuSeconds(each), 0);
   const initial = readTotal();
   return () => readTotal() - initial;

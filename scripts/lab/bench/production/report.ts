@@ -132,7 +132,12 @@ function listSystems({ ours, etcd }: LoadFigures): readonly [string, readonly Ro
   ];
 }
 
-function compare({ ours, etcd }: Pair<readonly number[]>, summarize: Summarize, digits = 0): Cells {
+/** @returns both figures, their ratio, and its spread over the rounds */
+export function compare(
+  { ours, etcd }: Pair<readonly number[]>,
+  summarize: Summarize,
+  digits = 0,
+): Cells {
   const ratios = ours.map((value, round) => value / (etcd[round] ?? Number.NaN));
   return [
     formatNumber(summarize(ours), digits),
@@ -142,7 +147,7 @@ function compare({ ours, etcd }: Pair<readonly number[]>, summarize: Summarize, 
   ];
 }
 
-function median(values: readonly number[]): number {
+export function median(values: readonly number[]): number {
   const middle = (values.length - 1) / 2;
   return mean(values.toSorted((a, b) => a - b).slice(Math.floor(middle), Math.ceil(middle) + 1));
 }
@@ -155,7 +160,7 @@ function sum(values: readonly number[]): number {
   return values.reduce((total, value) => total + value, 0);
 }
 
-function formatNumber(value: number, digits = 0): string {
+export function formatNumber(value: number, digits = 0): string {
   if (!Number.isFinite(value)) return "-";
   return value.toLocaleString("en-US", {
     minimumFractionDigits: digits,
