@@ -8,6 +8,7 @@ import * as AbiFunction from "ox/AbiFunction";
 import * as Hex from "ox/Hex";
 import * as Secp256k1 from "ox/Secp256k1";
 import * as Signature from "ox/Signature";
+import { installWebAssemblyEngine } from "./webAssemblyEngine.ts";
 
 /** The shape of a signature by a key: r, s, and v unless it is part of s. */
 export const keySignatureShape = /^(?:0x)?([0-9a-fA-F]{64})([0-9a-fA-F]{64})([0-9a-fA-F]{0,16})$/;
@@ -40,6 +41,7 @@ function readParity(v: bigint): number | null {
 export function recoverHashSigner(hash: Hex.Hex, text: string): string | null {
   const normalized = normalizeSignature(text);
   if (normalized === null) return null;
+  void installWebAssemblyEngine();
   try {
     const signature = Signature.fromHex(normalized);
     return Secp256k1.recoverAddress({ payload: hash, signature }).toLowerCase();
