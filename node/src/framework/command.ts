@@ -11,6 +11,7 @@ import { requireMemory } from "../stateMachine/quota.ts";
 import type { Request } from "../stateMachine/request.ts";
 import { recordProtection, type Transaction } from "../stateMachine/transaction.ts";
 import { type Interval, prefixInterval, singleKey, toBytes } from "../store/bytes.ts";
+import type { Steps } from "../store/steps.ts";
 import { fromUtf8, toUtf8 } from "../store/utf8.ts";
 import {
   admit,
@@ -23,6 +24,7 @@ import {
   requireRunnable,
   requireSignInAtLeader,
   requireValidInput,
+  runServiceStep,
   toCheckedRequest,
 } from "./admission.ts";
 import { type Alias, createCommandFinder, type FindCommand } from "./alias.ts";
@@ -115,7 +117,7 @@ function createHandler(service: AnyService, host: Host, findCommand: FindCommand
   const tenant: Tenant = `services/${service.name}`;
   const overdrafts = { calls: createOverdraft(tenant), duties: createOverdraft(tenant) };
   const hosted: Hosted = { service, tenant, host, findCommand, overdrafts, blockedBy: null };
-  return (transaction, text, stage) => {
+  return function* (transaction, text, stage) {
     const command = JSON.parse(fromUtf8(text) ?? "") as Command;
     if (stage === "repeat") return checkRepetition(hosted, transaction, command);
     if (command[0] === "move") {
@@ -137,10 +139,10 @@ function createHandler(service: AnyService, host: Host, findCommand: FindCommand
       }
       const admission = isQueued ? stage : admit(hosted, transaction, command);
       if (stage === "admit" && hasOutsideInput(command)) {
-        requireValidInput(hosted, command);
+        yield* requireValidInput(hosted, command);
         return { kind: "applied", result: "", admission };
       }
-      return { kind: "applied", result: run(hosted, transaction, command, admission) };
+      return { kind: "applied", result: yield* run(hosted, transaction, command, admission) };
     } catch (error) {
       if (isQueued && !mayRefuse && isTemporaryRefusal(error)) {
         hosted.blockedBy = error;
@@ -177,12 +179,12 @@ function checkRepetition(hosted: Hosted, transaction: Transaction, command: Comm
 }
 
 /** @returns the response */
-function run(
+function* run(
   hosted: Hosted,
   transaction: Transaction,
   command: Command,
   { user, isAnonymous }: Admission,
-): string {
+): Steps<string> {
   const { service, host, findCommand } = hosted;
   const buffer = createDraft(transaction, service.name);
   const { draft, writes } = buffer;
@@ -193,7 +195,7 @@ function run(
   const caught: CaughtFailure[] = [];
   const context = createCommandContext(service, { draft, transaction, chargeTo, caught }, host);
   try {
-    const response = host.runInServiceScope(service, () =>
+    const response = yield* runServiceStep(hosted, () =>
       executeCommand(service, findCommand, { transaction, user, draft, writes, context }, command),
     );
     const others = host.listOtherMembers?.() ?? [];

@@ -14,6 +14,7 @@
  */
 
 import type { AdaptInput } from "../stateMachine/backup/progress.ts";
+import type { Steps } from "../store/steps.ts";
 import type { AnyService } from "./anyService.ts";
 import type { Cluster } from "./declarations.ts";
 import type { OtherMember } from "./formatCheck.ts";
@@ -67,6 +68,10 @@ export type Host = {
     service: Pick<AnyService, "name" | "options">,
     run: () => Result,
   ) => Result;
+  /** Like `runInServiceScope`, which is the default, but cheaper within a batch of commands. */
+  readonly runInServiceStep?:
+    | (<Result>(service: Pick<AnyService, "name" | "options">, run: () => Result) => Steps<Result>)
+    | undefined;
   /** Called when the command that `description` describes has thrown an exception. Nothing was written. */
   readonly onFailure: (
     service: string,

@@ -3,7 +3,18 @@
  * returns steps starts only when the first step is taken. A step may yield the fraction of the work that is done, from
  * 0 to 1. It may also yield a promise that never rejects, which the caller should await before the next step.
  */
-export type Steps<Result> = Generator<number | Promise<void> | undefined, Result, void>;
+export type Steps<Result> = Generator<number | Promise<void> | Task | undefined, Result, void>;
+
+/**
+ * Code with a time limit, which a step may yield (runtime/hosting/deadline.ts). The caller must take the next step at
+ * once. That step runs the task, unless the caller has done so.
+ */
+export type Task = {
+  readonly msMax: number;
+  readonly run: () => unknown;
+  /** Returns or throws what `run` did; null until it has run. */
+  outcome: (() => unknown) | null;
+};
 
 /**
  * Waits for a promise between two steps. Steps that use this cannot be run with `finish`.

@@ -10,9 +10,11 @@ import {
   withholdsErrors,
 } from "../../framework/privateTables.ts";
 import { EtcdError, errors, isDenial } from "../../stateMachine/etcd/errors.ts";
+import { clientWork } from "../lib/clientWork.ts";
 import type { Count, Log } from "../ports.ts";
-import { withDeadline } from "./deadline.ts";
+import { createTask } from "./deadline.ts";
 import type { RecentExceptions } from "./failures.ts";
+import { runInBatch } from "./taskBatch.ts";
 
 const currentServiceStorage = new AsyncLocalStorage<string>();
 
@@ -57,9 +59,29 @@ const serviceMsMax = 500;
 /**
  * Runs a service's code with a time limit. @throws DeadlineError; and anything that `run` throws
  */
-export const runWithServiceDeadline: Host["runInServiceScope"] = ({ name, options }, run) =>
-  // The deadline must be inside the storage's scope. Otherwise a terminated service would stay marked as running.
-  currentServiceStorage.run(name, options.endsSurely ? run : () => withDeadline(serviceMsMax, run));
+export const runWithServiceDeadline: Host["runInServiceScope"] = (service, run) =>
+  service.options.endsSurely ? runAsService(service.name, run) : toTask(service, run).result();
+
+/** Like `runWithServiceDeadline`, for code that can wait for the other calls of this turn of the event loop. */
+export function runWithServiceDeadlineLater<Result>(
+  service: Pick<AnyService, "name" | "options">,
+  run: () => Result,
+): Promise<Result> {
+  return service.options.endsSurely
+    ? Promise.try(() => clientWork.run(() => runAsService(service.name, run)))
+    : runInBatch(toTask(service, run));
+}
+
+const runInServiceStep: Host["runInServiceStep"] = function* (service, run) {
+  if (service.options.endsSurely) return runAsService(service.name, run);
+  const task = toTask(service, run);
+  yield task;
+  return task.result();
+};
+
+function toTask<Result>({ name }: Pick<AnyService, "name">, run: () => Result) {
+  return createTask(serviceMsMax, () => runAsService(name, run));
+}
 
 /** Commands that take more processor time are reported, as they block everything else on the leader. */
 const commandMsMax = 50;
@@ -136,6 +158,7 @@ export function createServiceHost({
     listOtherMembers,
     nowMs: createProcessorClock(),
     runInServiceScope: runWithServiceDeadline,
+    runInServiceStep,
     onFailure(service, what, error, isDuty) {
       // Timers and effects are listed for as long as they fail (duties.ts).
       const reporter = isDuty ? { log, count } : { log, count, exceptions };

@@ -15,7 +15,8 @@ import type { Replica } from "../../consensus/state/replica.ts";
 import type { UnloggedFault } from "../../stateMachine/outcome.ts";
 import type { Proposed, StateMachine } from "../../stateMachine/stateMachine.ts";
 import type { EntryPosition } from "../../stateMachine/transaction.ts";
-import { finish, type Steps } from "../../store/steps.ts";
+import { finish, type Steps, type Task } from "../../store/steps.ts";
+import { runTasks } from "../hosting/deadline.ts";
 import type { ProposedRequests } from "../intake.ts";
 import { clientMsMax } from "../lib/clientWork.ts";
 
@@ -75,7 +76,9 @@ export function createExecutor(machine: StateMachine, turnMs = clientMsMax): Exe
     return previous;
   }
 
-  return (requests, { leadership, log }, onDenied, putBack) => {
+  function* execute(
+    ...[requests, { leadership, log }, onDenied, putBack]: Parameters<Executor>
+  ): Generator<Task, Propose, void> {
     if (leadership?.stage !== "active") {
       paused = null;
       const declined = requests.commands.map(({ ticket }) => ({ ticket, payload: emptyPayload }));
@@ -94,7 +97,7 @@ export function createExecutor(machine: StateMachine, turnMs = clientMsMax): Exe
         timeMs: requests.wallMs,
       });
       const proposed =
-        putBack === undefined ? finish(execution.steps) : advance(execution, isTurnOver);
+        putBack === undefined ? finish(execution.steps) : yield* advance(execution, isTurnOver);
       if (proposed === null) {
         paused = execution;
         break;
@@ -106,11 +109,16 @@ export function createExecutor(machine: StateMachine, turnMs = clientMsMax): Exe
     if (executedCount < requests.commands.length)
       putBack?.(requests.commands.slice(executedCount), paused?.loading ?? null);
     return { ...requests, commands };
-  };
+  }
+
+  return (...batch) => runTasks(execute(...batch));
 }
 
 /** @returns null if the turn is over, or the request has to wait for the disk */
-function advance(execution: Execution, isTurnOver: () => boolean): Proposed | null {
+function* advance(
+  execution: Execution,
+  isTurnOver: () => boolean,
+): Generator<Task, Proposed | null, void> {
   while (execution.loading === null) {
     const next = execution.steps.next();
     if (next.done === true) return next.value;
@@ -118,7 +126,8 @@ function advance(execution: Execution, isTurnOver: () => boolean): Proposed | nu
       execution.loading = next.value.then(() => {
         execution.loading = null;
       });
-    } else if (isTurnOver()) break;
+    } else if (typeof next.value === "object") yield next.value;
+    else if (isTurnOver()) break;
   }
   return null;
 }

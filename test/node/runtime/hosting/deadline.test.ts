@@ -1,5 +1,10 @@
 import { expect, test } from "vitest";
-import { DeadlineError, withDeadline } from "../../../../node/src/runtime/hosting/deadline.ts";
+import {
+  createTask,
+  DeadlineError,
+  runTasks,
+  withDeadline,
+} from "../../../../node/src/runtime/hosting/deadline.ts";
 
 /** Catches everything that can be caught, which does not help it. */
 function loopAndCatch(): void {
@@ -48,6 +53,17 @@ test("nested code is bound by the outer deadline", () => {
   const endless = () => withDeadline(50, () => withDeadline(60_000, forever));
   expect(endless).toThrow(DeadlineError);
   expect(withDeadline(60_000, () => 7)).toBe(7);
+});
+
+test("the code between two tasks may use a deadline of its own, or throw", () => {
+  function* tasks() {
+    yield createTask(60_000, () => 1);
+    expect(() => withDeadline(20, forever)).toThrow(DeadlineError);
+    const last = createTask(60_000, () => 2);
+    yield last;
+    throw new Error(`after ${last.result()}`);
+  }
+  expect(() => runTasks(tasks())).toThrow("after 2");
 });
 
 function forever(): never {

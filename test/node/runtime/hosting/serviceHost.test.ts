@@ -1,16 +1,22 @@
+import { Session } from "node:inspector";
 import { expect, onTestFinished, test, vi } from "vitest";
+import type { Ticket } from "../../../../node/src/consensus/input.ts";
 import { term } from "../../../../node/src/consensus/state/ids.ts";
+import type { Replica } from "../../../../node/src/consensus/state/replica.ts";
 import {
   createHandlers,
   toCallCommand,
   toRequest,
 } from "../../../../node/src/framework/command.ts";
 import { service, table, z } from "../../../../node/src/framework/service.ts";
-import { withDeadline } from "../../../../node/src/runtime/hosting/deadline.ts";
+import { createTask } from "../../../../node/src/runtime/hosting/deadline.ts";
 import {
   createServiceHost,
   getCurrentService,
+  runAsService,
+  runWithServiceDeadlineLater,
 } from "../../../../node/src/runtime/hosting/serviceHost.ts";
+import { createExecutor } from "../../../../node/src/runtime/state/executor.ts";
 import { encodeRequest } from "../../../../node/src/stateMachine/request.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
 import { createCurrentMachine, storeOptions } from "../../../support/storeCommands.ts";
@@ -46,11 +52,12 @@ function createLeaderAndFollower(
     log: { warn: () => undefined, error: (fields) => void noted.push(fields) },
     count: (...counted) => void noted.push(counted),
   });
-  const within: typeof host.runInServiceScope = (of, run) =>
-    host.runInServiceScope({ ...of, options: { endsSurely: true } }, () =>
-      withDeadline(deadlineMs(), run),
-    );
-  const handlers = createHandlers([rows], { ...host, runInServiceScope: within });
+  const runInServiceStep: typeof host.runInServiceStep = function* ({ name }, run) {
+    const task = createTask(deadlineMs(), () => runAsService(name, run));
+    yield task;
+    return task.result();
+  };
+  const handlers = createHandlers([rows], { ...host, runInServiceStep });
   const leader = createCurrentMachine({ ...storeOptions, handlers, quotaBytes, rootPassword });
   const follower = createCurrentMachine();
   let index = 1;
@@ -84,6 +91,62 @@ test("a command terminated at any point writes nothing, and later commands still
   expect(finish(leader.capture())).toEqual(finish(follower.capture()));
   expect(leader.store().data.keyCount).toBe(40);
   expect(getCurrentService()).toBeUndefined();
+});
+
+function countEvaluations(): () => number {
+  const post = vi.spyOn(Session.prototype, "post");
+  onTestFinished(() => post.mockRestore());
+  return () => post.mock.calls.length;
+}
+
+test("a batch of commands shares an evaluation, and a termination fails only its own command", () => {
+  const limitsMs = [60_000, 60_000, 5, 60_000, 60_000];
+  const { leader, noted } = createLeaderAndFollower(() => limitsMs.shift() ?? 0);
+  const commands = ["a", "b", undefined, "c", "d"].map((body, ticket) => {
+    const route = body === undefined ? "POST /endless" : "POST /row";
+    const command = toCallCommand(route, { params: {}, query: null, body });
+    const payload = toRequest(rows, command, { caller: null, idempotencyKey: null });
+    return { ticket: ticket as Ticket, payload };
+  });
+  const replica = { leadership: { stage: "active", term: term(1) }, log: { last: { index: 0 } } };
+  const denials: unknown[] = [];
+  const evaluationCount = countEvaluations();
+
+  const proposed = createExecutor(leader, 60_000)(
+    { kind: "propose", wallMs: 5, commands },
+    replica as Replica,
+    (ticket, { code }) => denials.push([ticket, code, getCurrentService()]),
+    () => expect.unreachable(),
+  );
+
+  expect(proposed.commands.map(({ ticket }) => ticket)).toEqual([0, 1, 3, 4]);
+  expect(denials).toEqual([[2, "command.failed", undefined]]);
+  expect(noted).toContainEqual(expect.objectContaining({ what: "POST /endless" }));
+  expect(leader.store().data.keyCount).toBe(4);
+  expect(evaluationCount()).toBe(2);
+});
+
+test("code that runs later has its own time limit, scope and outcome", async () => {
+  const error = new Error("a slip");
+  const runs = [
+    getCurrentService,
+    () => {
+      for (;;);
+    },
+    () => {
+      throw error;
+    },
+    getCurrentService,
+  ];
+  const outcomes = await Promise.allSettled(
+    runs.map((run, nth) => runWithServiceDeadlineLater({ ...rows, name: `s${nth}` }, run)),
+  );
+  expect(outcomes).toMatchObject([
+    { value: "s0" },
+    { reason: { message: expect.stringContaining("it was terminated") } },
+    { reason: error },
+    { value: "s3" },
+  ]);
 });
 
 test("a full store is not logged or counted as a failure of the service", () => {
