@@ -15,6 +15,8 @@ export type AnyService = {
   readonly name: string;
   /** Set for a node's services that do not come from `SERVICES`. */
   readonly isBuiltIn?: true;
+  /** Set if it handles the events of a source, which root chooses. */
+  readonly usesOnEvents?: true;
   readonly options: ServiceOptions;
   readonly fields: Fields;
   readonly calls: readonly Call[];

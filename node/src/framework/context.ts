@@ -41,6 +41,13 @@ export function reportCaught(context: object, failure: CaughtFailure): void {
   (context as { [caughtKey]?: CaughtFailure[] })[caughtKey]?.push(failure);
 }
 
+const pendingKey = Symbol.for("dstack-cluster.isEffectPending");
+
+/** Whether the effect has neither finished nor been dropped. */
+export function isEffectPending(context: object, id: string): boolean {
+  return (context as { [pendingKey](id: string): boolean })[pendingKey](id);
+}
+
 export function createCommandContext(
   service: AnyService,
   {
@@ -94,6 +101,7 @@ export function createCommandContext(
       }),
     chargeTo,
     [caughtKey]: caught,
+    [pendingKey]: (id: string) => findDraftDuty(draft, "effect", id) !== null,
     eraseHistory() {
       if (!hasPrivateFields(service))
         throw new Error(

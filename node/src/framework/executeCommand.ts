@@ -173,7 +173,7 @@ function encodeResult(result: unknown, description: string): string {
   return `200${JSON.stringify(result)}`;
 }
 
-function requireSynchronous(result: unknown, description: string): void {
+export function requireSynchronous(result: unknown, description: string): void {
   if (result instanceof Promise) {
     // The promise would settle only after the log entry is written, so its outcome is ignored.
     result.catch(() => undefined);

@@ -103,13 +103,27 @@ async function loadServiceFile(file: string, warn: Warn): Promise<readonly AnySe
       `${file} exports no service: expected the result of service() itself, as in \`export const shop = service(…)\`. A list of services does not count, nor does the result of timer(), effect() or report()`,
     );
   // A member that only warns must run as before, so it neither makes up rows nor loads the file twice.
-  const problems = services.flatMap((service) => findDisagreements(service, warn === null));
+  const problems = services.flatMap((service) => [
+    ...findDisagreements(service, warn === null),
+    ...findUnsafeHandlers(service),
+  ]);
   // A rehearsal redirects the file's URL, but only in this process.
   if (warn === null && problems.length === 0)
     problems.push(...compareWithSecondLoad(import.meta.resolve(url), services));
   if (warn === null && problems.length > 0) throw servicesError(problems.join("\n"));
   for (const problem of problems) warn?.(problem);
   return services;
+}
+
+/** Root chooses what `onEvents` delivers. So a service that root must not be able to steer cannot use it. */
+function findUnsafeHandlers(service: AnyService): readonly string[] {
+  const hasTrustedFields = Object.values(service.fields).some(
+    ({ options }) => options.private === true || options.provable === true,
+  );
+  if (!service.usesOnEvents || (!hasTrustedFields && service.effects.size === 0)) return [];
+  return [
+    `${service.name} has effects, or private or provable tables, but root chooses the contract and the ABI of its onEvents: expected contract() from dstack-cluster/contracts in its place. Give it the source's name, and keep ...onChain in the tables for that release, so that no event is handled twice`,
+  ];
 }
 
 /** A stack names the file by its path or by its URL, after any links are resolved. */

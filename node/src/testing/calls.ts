@@ -33,6 +33,7 @@ export function callService(
   const { params = {}, query, body, caller, idempotencyKey = null } = options;
   const sender = typeof caller === "string" ? { caller } : { caller: null, visitor: caller };
   requirePathParams(params);
+  if (call.kind === "raw") throw new Error(`${route} is a raw route: expected a call of fetch`);
   if (call.kind === "command") {
     const command = toCallCommand(route, { params, query, body });
     const request = toRequest(definition, command, { ...sender, idempotencyKey });

@@ -17,6 +17,7 @@ import { protectServices } from "../framework/protection.ts";
 import type { LocalStore } from "../framework/query.ts";
 import type { Cluster } from "../framework/service.ts";
 import { createDuties, type DutiesOptions } from "../runtime/hosting/duties.ts";
+import { findWalletError } from "../runtime/hosting/failures.ts";
 import type { SharedSecrets } from "../runtime/secrets/sharedSecrets.ts";
 import { encodeRaiseVersion, newestVersion } from "../stateMachine/clusterVersion.ts";
 import { createLookup } from "../stateMachine/etcd/rights.ts";
@@ -60,6 +61,10 @@ export function createLeader(
   const failures: unknown[] = [];
   /** The errors that timers threw during the last sweep. */
   const dutyFailures: unknown[] = [];
+  /** By id: the exception of an effect's last failed attempt. */
+  const effectErrors = new Map<string, unknown>();
+  /** The exceptions of effects during the last sweep. A payment that is held has not failed. */
+  const effectFailures: unknown[] = [];
   const handlers = createHandlers(services, {
     leader: () => endpoint,
     cluster: () => cluster,
@@ -129,13 +134,21 @@ export function createLeader(
     outside: (run) => run(),
     log: { warn: () => undefined },
     count: () => undefined,
+    onFailure({ kind, id }, error) {
+      if (kind !== "effect") return;
+      effectErrors.set(id, error);
+      if (findWalletError(error) === undefined) effectFailures.push(error);
+    },
   };
   let duties = createDuties(dutiesOptions);
 
   return {
     clock,
     outages,
+    failures,
     dutyFailures,
+    effectErrors,
+    effectFailures,
     execute,
     localStore,
     chain,
@@ -144,21 +157,10 @@ export function createLeader(
       duties = createDuties(dutiesOptions);
       clock.term += 1;
     },
-    listDuties(kind: Duty["kind"]): readonly Duty[] {
-      const { store, at } = localStore();
-      const place = [store.system, at.system] as const;
-      const pendingDuties =
-        kind === "timer"
-          ? listTimersDueBy(Number.MAX_SAFE_INTEGER, ...place)
-          : listEffectsAfter("", ...place);
-      // A service that is imported, but not among `services`, may have been woken by a contract's event.
-      const ownDuties = pendingDuties.filter(({ service }) =>
-        services.some(({ name }) => name === service),
-      );
-      return ownDuties.flatMap((duty) => findStoredDuty(duty, ...place) ?? []);
-    },
+    listDuties: (kind: Duty["kind"]) => listDuties(services, localStore(), kind),
     async sweep(): Promise<void> {
       dutyFailures.length = 0;
+      effectFailures.length = 0;
       duties.sweep({
         ...leaderIdentity,
         term: term(clock.term),
@@ -168,6 +170,23 @@ export function createLeader(
       await duties.settled();
     },
   };
+}
+
+function listDuties(
+  services: readonly AnyService[],
+  { store, at }: LocalStore,
+  kind: Duty["kind"],
+): readonly Duty[] {
+  const place = [store.system, at.system] as const;
+  const pendingDuties =
+    kind === "timer"
+      ? listTimersDueBy(Number.MAX_SAFE_INTEGER, ...place)
+      : listEffectsAfter("", ...place);
+  // A service that is imported, but not among `services`, may have been woken by a contract's event.
+  const ownDuties = pendingDuties.filter(({ service }) =>
+    services.some(({ name }) => name === service),
+  );
+  return ownDuties.flatMap((duty) => findStoredDuty(duty, ...place) ?? []);
 }
 
 function withErrorsShown<Result>(run: () => Result): Result {

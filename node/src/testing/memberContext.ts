@@ -13,7 +13,7 @@ import { newestVersion } from "../stateMachine/clusterVersion.ts";
 import { endpoint, type Leader, secrets } from "./leader.ts";
 
 /** Functions, because a restore replaces all three. */
-type Surroundings = {
+export type Surroundings = {
   leader(): Leader;
   cluster(): Cluster;
   wallets(): readonly Wallet[];
@@ -34,6 +34,7 @@ export function createMemberContext<Tables extends Fields>(
     chain: { ...cluster(), confirmations: 1 },
     signal: new AbortController().signal,
     isAbandoned: () => !cluster().members.includes(member),
+    awaitsRestore: () => false,
     recovery: () => readRecovery(leader().localStore().lookup),
     clusterVersion: () => newestVersion,
     now: () => leader().clock.nowMs,

@@ -2,7 +2,8 @@
  * Turns a service's folder, after `npm ci`, into the files of its image: `serviceImage.js core|node`. Users' Dockerfiles
  * name this program by its path in the package, so it cannot move.
  *
- * `core` keeps only the node without the optional services. Packages stay only if that node or the service depends on
+ * `core` keeps only the node without the optional services, and the library for contracts if the service imports it.
+ * Packages stay only if that node or the service depends on
  * them. At the end the service is loaded, so an image in which it could not start is not made. Neither is one with
  * declarations that make members disagree, of which a deployed member only warns.
  */
@@ -16,6 +17,8 @@ import { type LockEntry, type LockFile, listRequired, packageLists } from "./ima
 
 const own = resolve("node_modules/dstack-cluster");
 const loadMsMax = 60_000;
+/** Node.js itself never exits with it. */
+const usesContractsStatus = 100;
 /** The user `node` of the base image, who cannot change the image's files. */
 const nodeUser = { uid: 1_000, gid: 1_000 };
 
@@ -50,21 +53,31 @@ function removeUnusedPackages(isCore: boolean): void {
       rmSync(path, { recursive: true, force: true });
 }
 
-/** @returns whether the image's node can load the service; if not, the reason is printed */
-function canLoadService(): boolean {
+/** @returns null if the image's node cannot load the service; the reason is then printed */
+function loadService(): { readonly usesContracts: boolean } | null {
   const program = `
+    let status = 0;
+    (await import("node:module")).registerHooks({
+      load(url, context, next) {
+        if (url.endsWith("/node/src/services/contracts/library.js")) status = ${usesContractsStatus};
+        return next(url, context);
+      },
+    });
     const { loadServices } = await import("${own}/dist/node/src/startup/services.js");
     await loadServices(["service.ts"]).catch(({ message }) => process.exit(console.error(message) ?? 1));
-    process.exit(0);`;
+    process.exit(status);`;
   const options = {
     ...nodeUser,
     stdio: "inherit",
     timeout: loadMsMax,
     killSignal: "SIGKILL",
   } as const;
-  return (
-    spawnSync(process.execPath, ["--input-type=module", "--eval", program], options).status === 0
+  const { status } = spawnSync(
+    process.execPath,
+    ["--input-type=module", "--eval", program],
+    options,
   );
+  return status === 0 || status === usesContractsStatus ? { usesContracts: status !== 0 } : null;
 }
 
 const isCore = process.argv[2] === "core";
@@ -76,10 +89,14 @@ for (const path of globSync(leftovers)) rmSync(path, { recursive: true });
 // An .npmrc may have a token. A glob would skip hidden folders.
 execFileSync("find", [".", "-name", ".npmrc", "-delete"]);
 execFileSync("chmod", ["-R", "u=rwX,go=rX", "."]);
-if (!canLoadService()) {
+const loaded = loadService();
+if (isCore && loaded?.usesContracts === false)
+  for (const name of ["contracts", "events"])
+    rmSync(join(own, "dist/node/src/services", name), { recursive: true });
+if (loaded === null) {
   process.stderr.write(
     "error: the service does not load in its image, for the reason above. The image has only committed files and the packages in `dependencies`. " +
-      "No install script has run, and events of contracts need `release --full`.\n",
+      "No install script has run, and onEvents needs `release --full`.\n",
   );
   process.exitCode = 1;
 }

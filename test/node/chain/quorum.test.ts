@@ -97,6 +97,19 @@ describe("the logs and blocks that services read", () => {
     await expect(chain.call("eth_getBlockByNumber", ["0x1", false])).rejects.toThrow(/differ/);
   });
 
+  test("let no single endpoint make a block final", async () => {
+    const { chain } = await open(2);
+    const readFinal = () => chain.call("eth_getBlockByNumber", ["finalized", false]);
+    const truth = await readFinal();
+    tamper(0, async ({ params }, forward) =>
+      params[0] === "finalized"
+        ? JSON.stringify({ result: { number: "0xffff" } })
+        : await forward(),
+    );
+    expect(truth).toHaveProperty("hash");
+    expect(await readFinal()).toEqual(truth);
+  });
+
   test("let no single endpoint make a job book look like one without a version", async () => {
     const { chain } = await open(2);
     const { contract } = world.membership;

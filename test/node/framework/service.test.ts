@@ -31,7 +31,8 @@ test("an auction closes on time, and the winner pays once despite retries", asyn
   await cluster.advance(1);
   expect(cluster.effects()).toMatchObject([{ name: "pay", input: { to: "ann", amount: 5 } }]);
   for (let tries = 0; tries < 5; tries += 1) {
-    await cluster.carryOutEffects();
+    if (tries < 2) await expect(cluster.carryOutEffects()).rejects.toThrow();
+    else await cluster.carryOutEffects();
     cluster.killLeader();
   }
   const [id] = paid[0] ?? [];
@@ -210,7 +211,8 @@ test("an effect's transaction is sent once, even if the effect fails afterwards"
   const cluster = inMemory([payer]);
   for (const value of ["7", "8"]) cluster.call("POST /pay", { body: value });
   for (let leaders = 0; leaders < 4; leaders += 1) {
-    await cluster.carryOutEffects();
+    if (leaders > 0) await cluster.carryOutEffects();
+    else await expect(cluster.carryOutEffects()).rejects.toThrow("the process ends here");
     cluster.killLeader();
   }
   expect(cluster.effects()).toEqual([]);
@@ -285,7 +287,7 @@ test("hanging or failing effects do not block timers, new effects or other servi
   if (!stuck || !failing || !other) throw new Error("three were made");
   const cluster = inMemory([stuck, failing, other]);
   const turn = async () => {
-    void cluster.carryOutEffects();
+    cluster.carryOutEffects().catch(() => undefined);
     for (let steps = 0; steps < 50; steps += 1) await null;
   };
   for (const name of ["stuck", "failing"]) cluster.call(`POST /${name}/bad`);
@@ -320,7 +322,8 @@ test("hanging or failing effects do not block other effects, and timers fire in 
   odd.query("GET /odd", ({ hits }) => [...hits.entries()].map(([id, row]) => `${id}:${row}`));
   const cluster = inMemory([odd]);
   cluster.call("POST /odd");
-  for (let turns = 0; turns < 3; turns += 1) await cluster.carryOutEffects();
+  for (let turns = 0; turns < 3; turns += 1) await Promise.allSettled([cluster.carryOutEffects()]);
+  expect(cluster.effects().filter((effect) => "lastError" in effect)).toHaveLength(100);
   expect(done).toEqual(["after all"]);
   await cluster.advance(5);
   const ids = Array.from({ length: 12 }, (_, nth) => String(nth)).sort();

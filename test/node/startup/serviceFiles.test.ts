@@ -46,6 +46,23 @@ test("a service that handles events is refused while the service events is off",
   expect(stderr).toContain("shop handles the events of contracts, but the service events is off");
 });
 
+test.each([
+  ["a private table", "{ private: true }", "", true],
+  ["a provable table", "{ provable: true }", "", true],
+  ["an effect", "{}", 'shop.effect("pay", z.null(), async () => {});', true],
+  ["only public tables", "{}", "", false],
+])("onEvents in a service with %s", (_, options, more, isRefused) => {
+  const { stderr, status } = runWithService(
+    `import { service, table, z } from "${new URL("../framework/service.ts", loader)}";
+    import { onChain, onEvents } from "${new URL("../services/events/library.ts", loader)}";
+    export const shop = service("shop", { ...onChain, rows: table(z.int(), ${options}) });
+    onEvents(shop, "shop", () => {}); ${more}`,
+    `await loadServices(files, undefined, { servicesOn: ["events"], servicesOff: [] });`,
+  );
+  expect(stderr.includes("expected contract() from dstack-cluster/contracts")).toBe(isRefused);
+  expect(status).toBe(isRefused ? 1 : 0);
+});
+
 function loadTable(declaration: string, prelude = "") {
   return runWithService(
     `import { service, table, z } from "${new URL("../framework/service.ts", loader)}";

@@ -4,6 +4,7 @@
  */
 import { createHash } from "node:crypto";
 import { unreachable } from "../errors.ts";
+import { readFinalBlockNumber } from "../finality.ts";
 import { allFailedError, failover } from "./failover.ts";
 import { withRateLimitRetries } from "./retries.ts";
 import { type Endpoint, RpcRefusal } from "./rpc.ts";
@@ -25,7 +26,9 @@ export function withCheckedHistory(endpoints: readonly Endpoint[], quorum: numbe
   /** An endpoint that fails or differs moves to the end, so that it delays only one call. */
   const witnesses = new Set(endpoints.map(withRateLimitRetries));
 
-  return async (method, params, takeItem) => {
+  return async (method, sentParams, takeItem) => {
+    const isFinal = method === "eth_getBlockByNumber" && sentParams[0] === "finalized";
+    const params = isFinal ? sentParams.with(0, await readFinalTag(endpoints, quorum)) : sentParams;
     let responder = "";
     const callAny: Call = async (...args) => {
       const result = (await responders.call(...args)) as { name: string; response: unknown };
@@ -58,6 +61,15 @@ export function withCheckedHistory(endpoints: readonly Endpoint[], quorum: numbe
     responders.rotate();
     throw allFailedError([...failures.keys()], [...failures.values()], method);
   };
+}
+
+/** The newest block that a quorum of the endpoints regards as final. */
+async function readFinalTag(endpoints: readonly Endpoint[], quorum: number): Promise<string> {
+  const results = await Promise.allSettled(endpoints.map(readFinalBlockNumber));
+  const numbers = results.flatMap((each) => (each.status === "fulfilled" ? each.value : []));
+  const final = numbers.toSorted((a, b) => b - a)[quorum - 1];
+  if (final === undefined) throw unreachable("too few endpoints report their final block");
+  return `0x${Math.max(0, final).toString(16)}`;
 }
 
 /** A revert needs a quorum like any response. All reverts are equal, because they have none of the compared fields. */

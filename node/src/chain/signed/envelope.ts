@@ -9,7 +9,8 @@ export type Fees = { readonly maxFeePerGas: bigint; readonly maxPriorityFeePerGa
 
 export type Unsigned = {
   readonly chainId: number;
-  readonly to: `0x${string}`;
+  /** null creates a contract. */
+  readonly to: `0x${string}` | null;
   readonly data: `0x${string}`;
   /** In wei. */
   readonly value?: bigint;

@@ -94,7 +94,7 @@ function createWalletFactory(
       const state = await readState(wallet, recorded);
       // Without this, an empty wallet would fail in the simulation, with a reason that differs between endpoints.
       const value = BigInt(toCallRequest(outgoing).value);
-      requireChecksum(outgoing.to);
+      if (outgoing.to !== null) requireChecksum(outgoing.to);
       requireAffordable(state, nonce, value);
       const { gas, marketFees, feeMax } = await estimateCost(options, wallet, outgoing);
       const fees = capFees(feeMax, marketFees);
@@ -168,7 +168,7 @@ async function estimateCost(options: SharedWalletOptions, wallet: Wallet, outgoi
     // With too little gas, the transaction would be mined and fail.
     readMedian(options, "eth_estimateGas", [request], hexCount),
     options.currentFees(),
-    request.data === "0x" ? null : requireContract(options, request.to),
+    request.data === "0x" || request.to === null ? null : requireContract(options, request.to),
   ]);
   const gas = (estimate * 12n) / 10n;
   return { gas, marketFees, feeMax: options.costMax / gas };
@@ -274,17 +274,18 @@ function chooseHigherFees(
 }
 
 function toCallRequest({ to, data = "0x", value = "0" }: Outgoing) {
-  if (!/^0x[0-9a-fA-F]{40}$/.test(to)) throw new Error(`to: expected an address, got "${to}"`);
+  if ((to !== null || data === "0x") && !/^0x[0-9a-fA-F]{40}$/.test(String(to)))
+    throw new Error(`to: expected an address, got "${to}"`);
   if (!/^0x(?:[0-9a-fA-F]{2})*$/.test(data)) throw new Error("data: expected 0x and hex digits");
   if (!/^[0-9]{1,78}$/.test(value))
     throw new Error(`value: expected wei as digits, got "${value}"`);
   const hex: `0x${string}` = `0x${BigInt(value).toString(16)}`;
-  return { to: to as `0x${string}`, data: data as `0x${string}`, value: hex };
+  return { to: to as `0x${string}` | null, data: data as `0x${string}`, value: hex };
 }
 
 function parseOutgoing({ raw }: SignedTransaction): Outgoing {
   const { to, data = "0x", value = 0n } = TxEnvelope.deserialize(raw as TxEnvelope.Serialized);
-  return { to: String(to), data, value: String(value) };
+  return { to: to ?? null, data, value: String(value) };
 }
 
 /** An address in one case has no checksum. See EIP-55. */

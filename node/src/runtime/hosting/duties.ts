@@ -64,6 +64,8 @@ export type DutiesOptions = {
   readonly outside: <Result>(run: () => Result) => Result;
   readonly log: Pick<Log, "warn">;
   readonly count: Count;
+  /** Gets the exception of each failed attempt as it was thrown, although it may quote private rows. */
+  readonly onFailure?: (duty: Duty, error: unknown) => void;
 };
 
 export type Duties = {
@@ -222,6 +224,7 @@ function createAttempter(options: DutiesOptions & { readonly transact: Transact 
         task.lastFailure = null;
         return false;
       }
+      options.onFailure?.(duty, error);
       const { message } = recordFailure(service, duty, task, error);
       const { kind, name, id } = duty;
       const subject = `${task.group} ${name}`;

@@ -8,6 +8,7 @@
  * transaction again restores that outcome after a reorganisation (keptTransactions.ts).
  */
 
+import * as ContractAddress from "ox/ContractAddress";
 import { getErrorMessage } from "../../errors.ts";
 import type { AnyService } from "../../framework/anyService.ts";
 import { readResult, toRequest } from "../../framework/command.ts";
@@ -168,7 +169,11 @@ function createSend({ replicated, executeRequest, wallMs, log }: TransactOptions
     const confirmed = await attempt.wallets.wallet.send(signed);
     if (confirmed === null) return raiseFee(attempt, signed);
     const mined = await requireLasting(attempt, signed, confirmed);
-    return signed.some(({ hash, isEmpty }) => isEmpty && hash === mined.hash) ? null : mined;
+    if (signed.some(({ hash, isEmpty }) => isEmpty && hash === mined.hash)) return null;
+    if (attempt.outgoing.to !== null) return mined;
+    const { from = attempt.wallets.wallet.address, nonce } = findHighestOffer(signed);
+    const creator = { from: from as `0x${string}`, nonce: BigInt(nonce) };
+    return { ...mined, contractAddress: ContractAddress.fromCreate(creator).toLowerCase() };
   };
 }
 

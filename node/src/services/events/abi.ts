@@ -79,9 +79,12 @@ function selectDeclaration(lines: string, topicCount: number): Declaration {
   );
 }
 
-/** @param events from `eventsByTopic` */
+type WideInteger = (value: bigint) => unknown;
+
+/** @param events from `eventsByTopic`. @param toWide converts the integers that a number cannot hold */
 export function createLogDecoder(
   events: Readonly<Record<string, string>>,
+  toWide: WideInteger = String,
 ): (log: EncodedLog) => Pick<ChainEvent, "name" | "args" | "mismatch"> {
   // Cached, because parsing a declaration takes longer than decoding a log.
   const declarationCache = new Map<string, Declaration>();
@@ -90,7 +93,7 @@ export function createLogDecoder(
     const key = `${topic} ${length}`;
     const event = declarationCache.get(key) ?? selectDeclaration(events[topic] ?? "", length);
     declarationCache.set(key, event);
-    return { name: event.name, ...decodeArguments(event, log) };
+    return { name: event.name, ...decodeArguments(event, log, toWide) };
   };
 }
 
@@ -164,6 +167,7 @@ export function truncateValue(value: unknown, bytesMax: number, itemsMax = bytes
 function decodeArguments(
   event: Declaration,
   { topics, data }: EncodedLog,
+  toWide: WideInteger,
 ): Pick<ChainEvent, "args" | "mismatch"> {
   const expected = countTopics(event);
   if (topics.length !== expected) {
@@ -178,8 +182,8 @@ function decodeArguments(
     const args = event.inputs.map((input, index) => [
       input.name || index,
       input.indexed
-        ? topicValue(input, indexedTopics.shift() ?? "")
-        : asJson(input, dataValues.shift()),
+        ? topicValue(input, indexedTopics.shift() ?? "", toWide)
+        : asJson(input, dataValues.shift(), toWide),
     ]);
     return { args: Object.fromEntries(args) };
   } catch {
@@ -188,9 +192,17 @@ function decodeArguments(
 }
 
 /** For a string, a byte string, an array or a tuple, the topic contains only the hash of the value. */
-function topicValue(input: Parameter, topic: string): unknown {
-  if (/^(string|bytes|tuple)$|\]$/.test(input.type)) return topic;
-  return asJson(input, decodeParameters([widenIntegers(asBytes(input))], topic as Hex.Hex)[0]);
+export function isHashedInTopic({ type }: Pick<Parameter, "type">): boolean {
+  return /^(string|bytes|tuple)$|\]$/.test(type);
+}
+
+function topicValue(input: Parameter, topic: string, toWide: WideInteger): unknown {
+  if (isHashedInTopic(input)) return topic;
+  return asJson(
+    input,
+    decodeParameters([widenIntegers(asBytes(input))], topic as Hex.Hex)[0],
+    toWide,
+  );
 }
 
 const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
@@ -199,15 +211,15 @@ const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
 const numberBitsMax = 48;
 
 /** @param value decoded with the types from `asBytes` and `widenIntegers` */
-function asJson(parameter: Parameter, value: unknown): unknown {
+function asJson(parameter: Parameter, value: unknown, toWide: WideInteger): unknown {
   const { type, components } = parameter;
   if (type.endsWith("]")) {
     const item = { ...parameter, type: type.slice(0, type.lastIndexOf("[")) };
-    return (value as readonly unknown[]).map((element) => asJson(item, element));
+    return (value as readonly unknown[]).map((element) => asJson(item, element, toWide));
   }
   if (components !== undefined) {
     const parts = components.map((part, position) =>
-      asJson(part, (value as readonly unknown[])[position]),
+      asJson(part, (value as readonly unknown[])[position], toWide),
     );
     if (components.some(({ name }) => name === "")) return parts;
     return Object.fromEntries(components.map(({ name }, position) => [name, parts[position]]));
@@ -215,5 +227,5 @@ function asJson(parameter: Parameter, value: unknown): unknown {
   if (type === "string") return utf8.decode(Hex.toBytes(value as Hex.Hex));
   if (typeof value !== "bigint") return value;
   const bits = Number(/\d+$/.exec(type)?.[0] ?? 256);
-  return bits <= numberBitsMax ? Number(value) : String(value);
+  return bits <= numberBitsMax ? Number(value) : toWide(value);
 }

@@ -3,10 +3,11 @@ import { setTimeout as pause } from "node:timers/promises";
 import { getErrorMessage } from "../../errors.ts";
 import type { At, Report } from "../../framework/service.ts";
 import { type FollowedSource, type Head, readSource } from "./follow.ts";
+import { handlers } from "./handlerRegistry.ts";
 import { createLogCache, fetchHeader, type LogCache } from "./logs.ts";
 import type { ReorgReport, tables } from "./quorum.ts";
 import type { LogReport } from "./seals.ts";
-import type { Block } from "./tables.ts";
+import { type Block, builtInSources } from "./tables.ts";
 
 type MemberContext = At<typeof tables>;
 type Tables = Parameters<Parameters<MemberContext["read"]>[0]>[0];
@@ -44,12 +45,14 @@ export async function followChain(context: MemberContext, reports: Reports): Pro
   const pollState = createPollState();
   let problemCounts = new Map<string, number>();
   let catchUpUntilMs = 0;
+  const checkSources = createSourceCheck(context);
   for (let pauseMs: number = pollInterval.minMs; ;) {
     const [pendingReports, followed] = [
       summarizePendingReports(context),
       listFollowedAddresses(context),
     ];
     const { hasActivity, isBehind, problems } = await pollAllSources(context, reports, pollState);
+    checkSources();
     if (isBehind) catchUpUntilMs = performance.now() + catchUp.durationMs;
     problemCounts = new Map(
       problems.map((reason) => [reason, (problemCounts.get(reason) ?? 0) + 1]),
@@ -81,6 +84,20 @@ export async function followChain(context: MemberContext, reports: Reports): Pro
   }
 }
 
+/** Reports the users' handlers that have no source. The cluster's own contracts are optional. */
+export function createSourceCheck({ read, dependsOn }: MemberContext): () => void {
+  const checks = handlers
+    .filter(({ source }) => !builtInSources.includes(source))
+    .map(({ id, source }) => {
+      const noteProblem = dependsOn(`source of the handler ${id}`, "its events");
+      const problem = `no contract is followed: PUT /api/v1/events/sources/${source}`;
+      return () => noteProblem(read(({ sources }) => sources.has(source)) ? null : problem);
+    });
+  return () => {
+    for (const check of checks) check();
+  };
+}
+
 function listFollowedAddresses({ read }: MemberContext): string {
   return read(({ sources }) =>
     [...sources.entries()].map(([, followed]) => followed.address).join(),
@@ -105,7 +122,11 @@ export function createPollState(): PollState {
 const settledAfterMs = 20_000;
 
 /** @returns the head as of `settledAfterMs` ago; undefined if this member has not been polling for that long */
-function findSettledBlock({ heads }: PollState, head: Block, nowMs: number): Block | undefined {
+export function findSettledBlock(
+  { heads }: PollState,
+  head: Block,
+  nowMs: number,
+): Block | undefined {
   if (heads.at(-1)?.head.hash !== head.hash) heads.push({ head, atMs: nowMs });
   const settled = heads.findLastIndex(({ atMs }) => nowMs - atMs >= settledAfterMs);
   heads.splice(0, settled);

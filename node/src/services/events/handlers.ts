@@ -101,6 +101,7 @@ export function onEvents<Tables extends Fields & OnChain>(
     batch.isFinished = true;
     if (!isDone) context.at(context.now, timer, null);
   });
+  Object.assign(definition, { usesOnEvents: true });
   handlers.push({ id, source, timer, byAnyone, forgets });
 }
 

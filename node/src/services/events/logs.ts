@@ -450,9 +450,9 @@ const hex = (value: number) => `0x${value.toString(16)}`;
 /** Returns null if there is no such block. */
 export async function fetchHeader(
   rpc: Rpc,
-  blockNumber: number | "latest",
+  blockNumber: number | "latest" | "finalized",
 ): Promise<Header | null> {
-  const tag = blockNumber === "latest" ? blockNumber : hex(blockNumber);
+  const tag = typeof blockNumber === "string" ? blockNumber : hex(blockNumber);
   const fetchedHeader = headerSchema.parse(await rpc("eth_getBlockByNumber", [tag, false]));
   if (fetchedHeader === null) return null;
   const { number, hash, parentHash, timestamp } = fetchedHeader;

@@ -10,7 +10,7 @@ import { type ReportContext, table, z } from "../../framework/service.ts";
 import { createLogDecoder } from "./abi.ts";
 import { clusterEventTables } from "./clusterEvents.ts";
 import { countDeletedEvents, undoEvents, wakeHandlers } from "./handlers.ts";
-import { computeSeals, type Log, type LogReport, type Seals } from "./seals.ts";
+import { computeSeals, type Log, type LogReport, listAgreedBlocks, type Seals } from "./seals.ts";
 import { builtInSources, chainWanted, newestFirst, onChain, readPosition } from "./tables.ts";
 
 export const source = z.object({
@@ -152,13 +152,8 @@ function recordReport<ReportedBlock extends { readonly block: number }>(
   const report = { version, seals };
   if (!isDeepStrictEqual(lastReports.get(id), report)) lastReports.set(id, report);
   const reports = cluster.members.map((item) => lastReports.get(`${name}/${item}`));
-  return blocks.filter(({ block: blockNumber }) => {
-    const matching = reports.filter(
-      (otherReport) =>
-        otherReport?.version === version && otherReport.seals[blockNumber] === seals[blockNumber],
-    );
-    return matching.length > cluster.members.length / 2;
-  });
+  const current = reports.map((each) => (each?.version === version ? each.seals : undefined));
+  return listAgreedBlocks(blocks, seals, current);
 }
 
 function updateAlarm(

@@ -63,6 +63,18 @@ export function computeSeals({ blocks, logs }: Pick<LogReport, "blocks" | "logs"
   );
 }
 
+/** @param reports the seals of each member; undefined for a member that has not reported */
+export function listAgreedBlocks<Reported extends { readonly block: number }>(
+  blocks: readonly Reported[],
+  seals: Seals,
+  reports: readonly (Seals | undefined)[],
+): readonly Reported[] {
+  return blocks.filter(
+    ({ block }) =>
+      reports.filter((each) => each?.[block] === seals[block]).length > reports.length / 2,
+  );
+}
+
 function digest(parts: readonly unknown[]): string {
   return createHash("sha256").update(JSON.stringify(parts)).digest("hex").slice(0, sealCharacters);
 }

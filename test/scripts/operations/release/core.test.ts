@@ -30,7 +30,12 @@ beforeAll(async () => {
     execute(process.execPath, ["scripts/operations/release/strip.ts", ...args], { cwd: root });
   await Promise.all([
     strip("--core", core, "node/src/main.ts", "node/src/services/signed.ts"),
-    strip(node, "node/src/main.ts", "node/src/services/events/library.ts"),
+    strip(
+      node,
+      "node/src/main.ts",
+      "node/src/services/events/library.ts",
+      "node/src/services/contracts/library.ts",
+    ),
     strip(sidecar, "scripts/commands/connect/alone.ts"),
   ]);
   const installed = join(sidecar, "../node_modules");
