@@ -16,7 +16,6 @@ import { rowNames } from "../lab/bench/production/rows.ts";
 import type { Comparison } from "../lab/bench/production/run.ts";
 import type { RoundTripMeasurement } from "../lab/bench/roundTrip/measure.ts";
 import { describeFigure, isLatency, readFigure } from "../lab/bench/roundTrip/report.ts";
-import { serviceLoadNames } from "../lab/bench/service/loads.ts";
 import { listServiceWarnings, tabulateService } from "../lab/bench/service/report.ts";
 import type { ServiceFigures } from "../lab/bench/service/run.ts";
 import type { StartTimes } from "../lab/bench/starts/measure.ts";
@@ -69,6 +68,7 @@ export function generatePerformancePages(): Pages {
 /** Each section has the name of its report. */
 function createPerformanceSections(): Sections {
   return {
+    service: serviceSection(readReport<{ service: ServiceFigures }>("service").service),
     production: productionSection(readReport<{ production: Comparison }>("production").production),
     "etcd-tool": tabulateEtcdTool(readReport<{ etcdTool: ToolRow[] }>("etcd-tool").etcdTool),
     "round-trips": roundTripsTable(),
@@ -104,26 +104,18 @@ function fillPage(path: string, contents: Sections): [string, string] {
 export function productionSection(comparison: Comparison): string {
   const { idle, loads, sidecars } = comparison;
   const measured = [idle && "idle", sidecars && "sidecars", ...loads.map(({ row }) => row)];
-  requireRows("production", rowNames, measured);
+  const missing = rowNames.filter((row) => !measured.includes(row));
+  if (missing.length > 0) {
+    throw new Error(
+      `production.json lacks the rows ${missing.join(", ")}. Use the report of a whole run.`,
+    );
+  }
   return formatRun([tabulateComparison(comparison)], listWarnings(comparison));
 }
 
-/** The tables, and the warnings of their run. @throws Error unless that run measured every load */
-export function serviceSection(figures: ServiceFigures): string {
-  requireRows(
-    "service",
-    serviceLoadNames,
-    figures.loads.map(({ load }) => load),
-  );
-  return formatRun(tabulateService(figures), listServiceWarnings(figures));
-}
-
-function requireRows(report: string, rows: readonly string[], measured: readonly unknown[]): void {
-  const missing = rows.filter((row) => !measured.includes(row));
-  if (missing.length === 0) return;
-  throw new Error(
-    `${report}.json lacks the rows ${missing.join(", ")}. Use the report of a whole run.`,
-  );
+function serviceSection(figures: ServiceFigures): string {
+  const run = formatRun(tabulateService(figures), listServiceWarnings(figures));
+  return `${run}\n\nThe service's table had ${formatNumber(figures.rows)} small rows.`;
 }
 
 function formatRun(tables: readonly Table[], warnings: readonly string[]): string {

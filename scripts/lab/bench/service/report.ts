@@ -13,7 +13,11 @@ export function formatService(figures: ServiceFigures): string {
     ...tabulateService(figures).flatMap((table) => [...columns(table), ""]),
     `CPU: all processes of a system, except the client; the table has ${formatNumber(rows)} rows`,
     "ratio: dstack-cluster divided by the baseline; spread: the lowest and highest value of a round",
-    `growth: the CPU time with ${growth} times the rows, streams, timers and effects, divided by the usual CPU time`,
+    ...(growth > 1
+      ? [
+          `growth: the CPU time with ${growth} times the rows, streams, timers and effects, divided by the usual CPU time`,
+        ]
+      : []),
     ...listServiceWarnings(figures).map((warning) => `warning: ${warning}`),
   ].join("\n");
 }
@@ -47,9 +51,12 @@ export function tabulateService({ loads }: ServiceFigures): readonly Table[] {
 
 /** Lists the reasons to distrust a figure, or why it is missing. */
 export function listServiceWarnings({ loads, failures }: ServiceFigures): readonly string[] {
+  const all = loads.flatMap(({ load, warnings }) => warnings.map((text) => ({ load, text })));
   return [
     ...failures.map(({ load, error }) => `${load} failed: ${error}`),
-    ...loads.flatMap(({ load, warnings }) => warnings.map((warning) => `${load}: ${warning}`)),
+    ...Map.groupBy(all, ({ text }) => text)
+      .entries()
+      .map(([text, same]) => `${same.map(({ load }) => load).join(", ")}: ${text}`),
   ];
 }
 

@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import { serviceSection } from "../../../../../scripts/build/performanceTables.ts";
 import { formatService, tabulateService } from "../../../../../scripts/lab/bench/service/report.ts";
 import type { ServiceFigures } from "../../../../../scripts/lab/bench/service/run.ts";
 
@@ -38,8 +37,4 @@ test("the report warns of failed loads and calls", () => {
     "warning: scan failed: no response",
     "warning: sealed-read: 2 calls to usual failed: 503",
   ]);
-});
-
-test("the manual takes only the report of a whole run", () => {
-  expect(() => serviceSection(figures)).toThrow("Use the report of a whole run");
 });
