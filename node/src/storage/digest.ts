@@ -24,20 +24,32 @@ export function sha256Chain(previous: Hash, bytes: Uint8Array): Hash {
 }
 
 /** For the store, as text with one character per byte. */
-export const sha256Bytes: Sha256 = (bytes) => hashOf("sha256", bytes, "binary");
+export const sha256Bytes: Sha256 = (bytes) => hashOf("sha256", bytes, "latin1");
 
-/** Salts are generated in batches, because generating them one by one costs ten times as much. */
-const salts = Buffer.alloc(256 * saltBytes);
-let saltsUsed = salts.length;
+/** Salts and the keys of masks are generated in batches, because generating them one by one costs ten times as much. */
+const random = Buffer.alloc(4_096);
+let randomUsed = random.length;
+
+/** @returns where the bytes begin in `random` */
+function drawRandom(length: number): number {
+  if (randomUsed + length > random.length) {
+    randomFillSync(random);
+    randomUsed = 0;
+  }
+  randomUsed += length;
+  return randomUsed - length;
+}
 
 export const makeSalt: MakeSalt = () => {
-  if (saltsUsed === salts.length) {
-    randomFillSync(salts);
-    saltsUsed = 0;
-  }
-  saltsUsed += saltBytes;
-  return toBytes(salts.toString("latin1", saltsUsed - saltBytes, saltsUsed));
+  const start = drawRandom(saltBytes);
+  return toBytes(random.toString("latin1", start, start + saltBytes));
 };
+
+/** Overwrites the first `length` bytes, at most 4,096. */
+export function fillRandomly(target: Uint8Array, length: number): void {
+  const start = drawRandom(length);
+  random.copy(target, 0, start, start + length);
+}
 
 const leafBytes = scratch.subarray(0, 1 + hashBytes);
 const nodeBytes = scratch.subarray(0, 1 + 2 * hashBytes);

@@ -10,10 +10,13 @@ import type { Entry } from "../consensus/state/entry.ts";
 import { free, markFreeable } from "../consensus/state/freeable.ts";
 import { masksVersion, versionKey } from "../stateMachine/clusterVersion.ts";
 import { decodeOpenWrites, isSealed, readSealedValues } from "../store/writes.ts";
+import { fillRandomly } from "./digest.ts";
 
 export const maskKeyBytes = 16;
 /** The cipher allocates its output. In pieces of this size, that stays in the processor's cache. */
 const pieceBytes = 65_536;
+/** Reused by every call: the cipher copies it. */
+const counter = Buffer.alloc(16);
 
 export function createMaskKey(): Buffer {
   return randomBytes(maskKeyBytes);
@@ -25,7 +28,6 @@ export function createMaskKey(): Buffer {
  * @param nonce must differ for all data that share a key and a file
  */
 export function applyMask(bytes: Uint8Array, key: Uint8Array, nonce = 0): void {
-  const counter = Buffer.alloc(16);
   counter.writeUIntBE(nonce, 0, 6);
   const cipher = createCipheriv("aes-128-ctr", key, counter);
   for (let offset = 0; offset < bytes.length; offset += pieceBytes) {
@@ -37,7 +39,7 @@ export function applyMask(bytes: Uint8Array, key: Uint8Array, nonce = 0): void {
 
 /** Masks `block` in place under a new key. Its first `maskKeyBytes` bytes are overwritten with that key. */
 export function maskBlock(block: Uint8Array): void {
-  block.set(createMaskKey());
+  fillRandomly(block, maskKeyBytes);
   applyMask(block.subarray(maskKeyBytes), block.subarray(0, maskKeyBytes));
 }
 
