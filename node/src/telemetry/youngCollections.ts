@@ -8,11 +8,12 @@
  */
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
+import { repeat } from "../lib/ticker.ts";
 
 const growthBytesMax = 12 * 2 ** 20;
 /**
- * The short interval (`busy`) applies for a while after each collection. Otherwise the long interval (`idle`) applies,
- * so that an idle node is woken less often.
+ * The short interval (`busy`) applies for a while after each collection. The long interval (`idle`) shares the timer of
+ * other periodic work, so that it does not wake an idle node.
  */
 const checkMs = { busy: 20, idle: 500 };
 const busyChecks = 100;
@@ -41,10 +42,12 @@ export function collectYoungBuffers(
       lowestBytes = bytes;
       busyChecksLeft = busyChecks;
     }
-    setTimeout(check, busyChecksLeft > 0 ? checkMs.busy : checkMs.idle).unref();
+    if (busyChecksLeft > 0) setTimeout(check, checkMs.busy).unref();
   }
 
-  setTimeout(check, checkMs.idle).unref();
+  repeat(checkMs.idle, () => {
+    if (busyChecksLeft === 0) check();
+  });
 }
 
 type Collect = (options: { readonly type: "minor" }) => void;
