@@ -161,10 +161,10 @@ export function replyMetadata(stream: Stream, name: string, value: string): void
 }
 
 /** @returns false if the client lags; `drain` is called once it has caught up */
-export function sendMessage(channel: ReplyChannel, message: Uint8Array): boolean {
+export function sendMessage(channel: ReplyChannel, message: Uint8Array, mayWait = false): boolean {
   const { stream } = channel;
   countSent(channel, message);
-  if (sendWhole(stream, message) || send(stream, frameMessage(message))) return true;
+  if (sendWhole(stream, message, mayWait) || send(stream, frameMessage(message))) return true;
   sendBacklog.track(stream, {
     address: stream.wire.address,
     bytes: countQueuedBytes(stream),

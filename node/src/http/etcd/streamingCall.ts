@@ -54,7 +54,8 @@ export function openStreamingCall(
   }
 
   function send(response: unknown): boolean {
-    const isFlushed = sendMessage(channel, encodeResponse(streaming, response));
+    const mayWait = streaming.response === watchResponse && isBusy(response as WatchResponse);
+    const isFlushed = sendMessage(channel, encodeResponse(streaming, response), mayWait);
     // A client that does not read its responses may send no more requests: the responses would pile up without limit.
     if (!isFlushed) pause(stream);
     return isFlushed;
@@ -110,6 +111,11 @@ export function openStreamingCall(
   }
 
   return { signal, start, fail };
+}
+
+/** Events of several revisions show that writers do not wait for this watcher, so more events are on their way. */
+function isBusy({ events }: WatchResponse): boolean {
+  return events[0]?.kv?.mod_revision !== events.at(-1)?.kv?.mod_revision;
 }
 
 function encodeResponse({ response: schema }: StreamingMethod, response: unknown): Uint8Array {

@@ -1,10 +1,12 @@
 /** etcd's API over real sockets, as a gRPC client and a load balancer use it. */
 import { once } from "node:events";
 import { type ClientHttp2Session, connect } from "node:http2";
+import { setTimeout as delay } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { encodeWatchResponse } from "../../../../node/src/http/etcd/encodeWatchResponse.ts";
 import { healthRequest, healthResponse } from "../../../../node/src/http/etcd/health.ts";
 import { frameMessage, openRequests } from "../../../../node/src/http/etcd/messages.ts";
+import { periodMs } from "../../../../node/src/http/http2/output.ts";
 import { httpLimits } from "../../../../node/src/http/server.ts";
 import type { NodeApi } from "../../../../node/src/runtime/nodeApi.ts";
 import { lockRequest } from "../../../../node/src/stateMachine/etcd/concurrencySchema.ts";
@@ -169,6 +171,24 @@ test("a watch's responses go through the encoder that all watchers share", async
   expect(decode(schema.watchResponse, message).created).toBe(true);
   expect(Buffer.from(lastEncoded.subarray(0, message.length))).toEqual(message);
 });
+
+test.each([1, 2])(
+  "a watch's response may share a write only if it has several revisions: %i",
+  async (revisionCount) => {
+    const { session } = await open();
+    for (let count = 0; count < revisionCount; count += 1)
+      await call(session, "etcdserverpb.KV/Put", put("k", "the value"));
+    // A period that an earlier test began ends before this timer.
+    await delay(periodMs);
+    using startTimer = vi.spyOn(globalThis, "setTimeout");
+    const options = { key: toBytes("k"), start_revision: 1 };
+    const create_request = create(schema.watchCreateRequest, options);
+    const stream = openStream(session, "etcdserverpb.Watch/Watch");
+    stream.write(encodeFramed(schema.watchRequest, { create_request }));
+    for await (const bytes of stream) if (bytes.includes("the value")) break;
+    expect(startTimer.mock.calls.some(([, ms]) => ms === periodMs)).toBe(revisionCount > 1);
+  },
+);
 
 test("a client gets a flow-control window for a whole long message once the message's length is known", async () => {
   const { session } = await open();
