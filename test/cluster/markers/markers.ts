@@ -44,6 +44,8 @@ export const sealedNames = [
   "privateLockName",
   "privateRowId",
   "privateRow",
+  "indexedRowId",
+  "indexedValue",
   "jobSecret",
   "composeVariable",
   "rpcKey",

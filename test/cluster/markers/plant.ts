@@ -84,6 +84,9 @@ export async function plantInServices(user: Caller, visitors: readonly Caller[])
   );
   await send(`PUT /prices/${markers.provableRowId}`, { text: markers.provableRow });
   await send(`PUT /bids/${markers.privateRowId}`, { text: markers.privateRow });
+  await send(`PUT /offers/${markers.indexedRowId}`, { text: markers.indexedValue });
+  await send("PUT /offers/last", { text: "zz" });
+  await expect(send("PUT /offers/copy", { text: markers.indexedValue })).rejects.toThrow("409");
   await send(`PUT /flags/${markers.flagName}`, { on: true });
   await send("PUT /key", { text: markers.serviceApiKey });
   await send("PUT /settings", { code: markers.response, broken: markers.exception });
