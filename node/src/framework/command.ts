@@ -29,6 +29,7 @@ import {
 } from "./admission.ts";
 import { type Alias, createCommandFinder, type FindCommand } from "./alias.ts";
 import type { AnyService } from "./anyService.ts";
+import { buildIndexes } from "./buildIndexes.ts";
 import { chargeWrites, requireRoomForWrites } from "./charging.ts";
 import type { CallInputs, Command, Host } from "./commandTypes.ts";
 import { type CaughtFailure, createCommandContext } from "./context.ts";
@@ -131,6 +132,11 @@ function createHandler(service: AnyService, host: Host, findCommand: FindCommand
     let mayRefuse = !isQueued || isUntried(hosted, transaction, stage);
     try {
       requireRunnable(hosted, transaction);
+      if (kind === "restored" && service.restoring.run !== null) {
+        // A restore gives up on a hook that is refused, so the hook waits for the indexes.
+        const rounds = buildIndexes(service, transaction.store);
+        while (!host.runInServiceScope(service, () => rounds.next()).done) yield;
+      }
       if (isQueued) {
         hosted.blockedBy = null;
         if (mayRefuse) requireRoom(hosted, transaction, command, { ...stage, isQueued });
@@ -248,11 +254,11 @@ function applyWithinQuota(
 }
 
 function toRefusalOutcome(refusal: Refusal, [kind]: Command): Outcome {
-  const result = toUtf8(`${refusal.status}${formatProblem(refusal)}`);
-  if (!isTemporaryRefusal(refusal)) return { kind: "applied", result };
   // The leader retries a timer or an effect only if its command fails.
   if (kind === "timer" || kind === "effect")
     return { kind: "refused", reason: String(refusal.message) };
+  const result = toUtf8(`${refusal.status}${formatProblem(refusal)}`);
+  if (!isTemporaryRefusal(refusal)) return { kind: "applied", result };
   return { kind: "applied", result, isTemporary: true };
 }
 

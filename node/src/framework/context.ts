@@ -165,6 +165,7 @@ function createDraftCells(draft: Draft, store: Store): WritableCells {
   return {
     store,
     revision: Number.POSITIVE_INFINITY,
+    abort: draft.abort,
     findFirst(interval, order) {
       const key = draft.findFirst(interval, order);
       return key === null ? null : { key, value: draft.get("data", key)?.value ?? toBytes("") };

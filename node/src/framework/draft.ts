@@ -32,6 +32,8 @@ export type Draft = {
   delete(space: SpaceName, interval: Interval): number;
   /** Erases the history of the private tables, once the writes have reached the store. */
   eraseHistory(): void;
+  /** Makes `write` and `end` throw this error, even if the service's code catches it. */
+  abort(error: Error): void;
   /** If the callback throws, its writes are rolled back. Earlier writes are kept. */
   attempt<Result>(operation: () => Result): Result;
 };
@@ -52,6 +54,7 @@ export function createDraft(
   const overlay = { data: emptyRuns<DraftEntry>(), system: emptyRuns<DraftEntry>() };
   const writes: DraftWrite[] = [];
   let [bytes, hasEnded, erases] = [0, false, false];
+  let abortedBy: Error | null = null;
 
   function requireActive(): void {
     if (hasEnded)
@@ -105,6 +108,9 @@ export function createDraft(
       requireActive();
       erases = true;
     },
+    abort(error) {
+      abortedBy = error;
+    },
     attempt(operation) {
       const savepoint = { count: writes.length, bytes, erases };
       try {
@@ -121,6 +127,7 @@ export function createDraft(
     draft,
     writes,
     write(selected = writes) {
+      if (abortedBy !== null) throw abortedBy;
       requireWithinSizeLimit();
       for (const { space, key, value } of selected) {
         if (value === null) transaction.delete(space, singleKey(key));
@@ -130,6 +137,7 @@ export function createDraft(
     },
     end() {
       hasEnded = true;
+      if (abortedBy !== null) throw abortedBy;
     },
   };
 }

@@ -57,6 +57,6 @@ export type Index<Row, Values> = {
   page(options?: IndexRange<Values> & PageOptions): Page<Row>;
   /** Rows may be written during the iteration. A row that moves further along the index is visited again. */
   entries(range?: IndexRange<Values>): IterableIterator<[id: string, row: Row]>;
-  /** The first row with these values, such as the only one in a unique index. */
+  /** The first row with these values. A unique index refuses with 409 `index.duplicate` if it has several. */
   find(...values: Values extends unknown[] ? Values : never): Page<Row>["rows"][number] | undefined;
 };

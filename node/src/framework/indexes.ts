@@ -135,6 +135,17 @@ function encodeHead({ tag, under }: Definition, id: string, values: readonly unk
   );
 }
 
+/** Whether only one row may have these values. */
+function isUnique({ unique, fields }: Definition, values: readonly unknown[]): boolean {
+  return unique && fields.every((_, position) => values[position] != null);
+}
+
+/** It names neither the values nor the other row, because the caller may have no right to them. */
+function refuseDuplicate({ name: table }: LocatedField, { name, fields }: Definition): never {
+  const detail = `another row of ${table} has the same ${fields.join(" and ")}`;
+  return refuse(409, "index.duplicate", { detail, table, index: name });
+}
+
 /** How many rounds a call may run itself. Small tables need no more, and a build goes on in the background. */
 const roundsMax = { building: 5, changed: 50 } as const;
 
@@ -159,7 +170,10 @@ function createView(table: LocatedField, cells: WritableCells) {
     updateInSteps(store, table).take(roundsMax[state]).toArray();
     if (!isUpToDate(index)) {
       const detail = `this member is still building the indexes of ${table.name}: try again shortly`;
-      throw new TemporaryRefusal(503, "index.building", { detail });
+      const refusal = new TemporaryRefusal(503, "index.building", { detail });
+      // A command that catches the refusal of a duplicate must not take this one for it.
+      cells.abort?.(refusal);
+      throw refusal;
     }
     for (const key of index.built.unreadableKeys) add(key, cells.get(key));
     for (const { key, previous } of changesAfter(store.data, revision)) {
@@ -196,11 +210,10 @@ function createView(table: LocatedField, cells: WritableCells) {
   function requireUnique(definition: Definition, rowKey: Bytes, stored: Bytes): void {
     const values = listValues(definition, readRow(table.field, rowKey, stored));
     const id = rowKey.slice(table.keyPrefix.length);
-    const head = values.some((each) => each == null) ? null : encodeHead(definition, id, values);
+    const head = isUnique(definition, values) ? encodeHead(definition, id, values) : null;
     if (head === null || readEntry(definition, { key: toBytes(head + id), rowKey })) return;
-    if (findRow(definition, prefixInterval(head), "asc") === null) return;
-    const detail = `another row of ${table.name} has the same ${definition.fields.join(" and ")}`;
-    refuse(409, "index.duplicate", { detail, table: table.name, index: definition.name });
+    if (findRow(definition, prefixInterval(head), "asc") !== null)
+      refuseDuplicate(table, definition);
   }
 
   function put(key: Bytes, stored: Bytes): void {
@@ -271,7 +284,8 @@ function bindIndex(
     page: (options = {} as never) => readPage(select(options), options, store.readCursorSecret),
     entries: (range = {} as never) => walkList(select(range)).map(({ id, row }) => [id, row]),
     find(...equal: unknown[]) {
-      const [found] = walkList(select({ equal }));
+      const [found, other] = walkList(select({ equal })).take(isUnique(definition, equal) ? 2 : 1);
+      if (other !== undefined) refuseDuplicate(table, definition);
       return found && { id: found.id, row: found.row };
     },
   };

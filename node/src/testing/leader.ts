@@ -3,16 +3,15 @@ import { createHash } from "node:crypto";
 import { bootKey, mandate, memberId, term } from "../consensus/state/ids.ts";
 import { setShowsErrors, showsErrors } from "../errors.ts";
 import type { AnyService } from "../framework/anyService.ts";
+import { buildIndexes } from "../framework/buildIndexes.ts";
 import { createHandlers, listKeysWithOption } from "../framework/command.ts";
 import type { Host } from "../framework/commandTypes.ts";
-import { listIndexedTables } from "../framework/context.ts";
 import {
   type Duty,
   findStoredDuty,
   listEffectsAfter,
   listTimersDueBy,
 } from "../framework/duties.ts";
-import { updateInSteps } from "../framework/indexes.ts";
 import { protectServices } from "../framework/protection.ts";
 import type { LocalStore } from "../framework/query.ts";
 import type { Cluster } from "../framework/service.ts";
@@ -94,8 +93,7 @@ export function createLeader(
     const place = { index: clock.index, term: term(clock.term), timeMs: clock.nowMs };
     const { payload } = withErrorsShown(() => machine.propose(request, place));
     const outcome = payload === null ? null : machine.apply({ ...place, payload });
-    for (const table of services.flatMap(listIndexedTables))
-      finish(updateInSteps(machine.store(), table));
+    for (const service of services) finish(buildIndexes(service, machine.store()));
     if (outcome?.kind === "applied") return outcome.result;
     throw failures.at(-1) ?? new Error(JSON.stringify(outcome?.fault));
   }

@@ -1,6 +1,9 @@
 import { describe, expect, expectTypeOf, test } from "vitest";
+import { toCallCommand, toRequest } from "../../../node/src/framework/command.ts";
 import { pageQuery, service, table, value, z } from "../../../node/src/framework/service.ts";
 import { inMemory } from "../../../node/src/testing/inMemory.ts";
+import { createBackupCluster } from "../../support/backupCluster.ts";
+import { createQuotaNode } from "../../support/quotaNode.ts";
 
 const lot = z.object({
   seller: z.string(),
@@ -230,4 +233,64 @@ test("a page has at most 1,000 rows", () => {
   const { read } = createHouse();
   for (const limit of ["0", "1001", "x"]) expect(read("GET /lots", { limit }).status).toBe(400);
   expect(read("GET /lots", { limit: "1000" }).body.next).toBeNull();
+});
+
+const note = z.object({ title: z.string() });
+
+/** A round of the build takes two such rows. */
+const toLongTitle = (nth: number) => `${nth}`.padEnd(66_000);
+
+function createBoard(isIndexed: boolean) {
+  const indexes = { title: { fields: ["title"], unique: true }, again: ["title"] } as const;
+  const board = service("board", { notes: table(note, isIndexed ? { indexes } : {}) });
+  const copy = board.timer("copy", z.string(), (c) => c.notes.set("copy", { title: c.input }));
+  return board
+    .command("POST /note", { open: true, body: z.string() }, (c) =>
+      c.notes.set(c.body, { title: c.body }),
+    )
+    .command("POST /erase", { open: true, body: z.string() }, (c) => c.notes.delete(c.body))
+    .command("POST /copy", { body: z.string() }, (c) => void c.at(c.now, copy, c.body))
+    .command("POST /fill", { body: z.int() }, (c) => {
+      for (let nth = 0; nth < c.body; nth += 1) c.notes.set(`${nth}`, { title: toLongTitle(nth) });
+    })
+    .restored((c) => [`found ${c.notes.by.title.find(toLongTitle(59))?.id}`]);
+}
+
+test.each([
+  ["the service's share", { caller: "root" }],
+  ["the share of callers without a login", {}],
+])("indexes count in %s, and a deletion makes room again", async (_, origin) => {
+  const counts: number[] = [];
+  for (const isIndexed of [false, true]) {
+    const node = await createQuotaNode([createBoard(isIndexed)], { quotaBytes: 100_000 });
+    const add = (nth: number) =>
+      node.call("POST /note", `${100 + nth}`, origin).then(
+        ({ status }) => status === 204,
+        () => false,
+      );
+    let count = 0;
+    while (await add(count)) count += 1;
+    counts.push(count);
+    expect((await node.call("POST /erase", "100", origin)).body).toBe("true");
+    expect([await add(count), await add(count + 1)]).toEqual([true, false]);
+  }
+  const [plain = 0, indexed = 0] = counts;
+  expect(indexed).toBeGreaterThan(plain * 0.4);
+  expect(indexed).toBeLessThan(plain * 0.6);
+});
+
+test("a timer that stores a duplicate fails, and stays pending", async () => {
+  const cluster = inMemory([createBoard(true)]);
+  for (const route of ["POST /note", "POST /copy"]) cluster.call(route, { body: "a" });
+  await expect(cluster.advance(1)).rejects.toThrow("index.duplicate");
+});
+
+test("a `restored` hook can read the index of a large table", async () => {
+  const services = [createBoard(true)];
+  const source = createBackupCluster({ services: [createBoard(false)] });
+  const fill = toCallCommand("POST /fill", { params: {}, query: null, body: 60 });
+  source.commit(toRequest({ name: "board" }, fill, { caller: null, idempotencyKey: null }));
+  const target = createBackupCluster({ services, allowsRestore: true });
+  const { notes } = await target.restore(await source.backUp());
+  expect(notes).toContain("found 59");
 });

@@ -151,18 +151,20 @@ export function createMixedMembers(first: AnyService, clusterVersion = newestVer
       return { ...JSON.parse(text || "{}"), status };
     },
     /** @returns the rows at that member, or the code of its refusal */
-    list: (index?: number) => listSeats(getMember(index).version, read(index)),
+    list: (index?: number, query: unknown = null) =>
+      listSeats(getMember(index).version, read(index), query),
   };
 }
 
 function listSeats(
   version: AnyService,
   view: Pick<LocalStore, "store" | "at" | "lookup">,
+  query: unknown,
 ): Record<string, Record<string, unknown>> | string {
   const seen = { term: 1, index: 0, consistency: "local", ageMs: 0 } as const;
   const local = { ...view, seen, nowMs: 0, chain: loneHost.cluster };
   const call = version.calls.find(({ kind }) => kind === "query") ?? expect.unreachable();
-  const request = { params: {}, query: null, caller: null };
+  const request = { params: {}, query, caller: null };
   const { status, value } = executeQuery(version, call, request, local);
   return status === 200 ? Object(value) : JSON.parse(String(value)).code;
 }

@@ -1,7 +1,8 @@
 /** At every member, builds the tables' indexes and keeps them up to date, so that calls rarely have to. */
 import type { AnyService } from "../../framework/anyService.ts";
+import { buildIndexes } from "../../framework/buildIndexes.ts";
 import { listIndexedTables } from "../../framework/context.ts";
-import { openIndex, updateInSteps } from "../../framework/indexes.ts";
+import { openIndex } from "../../framework/indexes.ts";
 import { concealError } from "../../framework/privateTables.ts";
 import type { Steps } from "../../store/steps.ts";
 import type { Store } from "../../store/store.ts";
@@ -25,25 +26,21 @@ const retryMs = 10_000;
 /** @returns an object whose `sweep` must be called several times a second */
 export function createIndexBuilder(options: IndexBuilderOptions): { sweep(): void } {
   const readStore = () => options.replicated.read((store) => store);
-  const builds = options.services.flatMap((service) =>
-    listIndexedTables(service).map((table) => ({ service, table, nextMs: 0 })),
-  );
+  const builds = options.services
+    .map((service) => ({ service, tables: listIndexedTables(service), nextMs: 0 }))
+    .filter(({ tables }) => tables.length > 0);
 
-  /** @returns when to go on */
-  function* runRounds(store: Store, { service, table }: (typeof builds)[number]): Steps<number> {
-    const rounds = updateInSteps(store, table);
+  /** @returns the earliest time for the next run */
+  function* runRounds(service: AnyService, store: Store): Steps<number> {
+    const rounds = buildIndexes(service, store);
     try {
       // A snapshot replaces the store.
       while (store === readStore() && !runWithServiceDeadline(service, () => rounds.next()).done)
         yield;
       return 0;
-    } catch (error) {
-      const what = `the indexes of ${table.name}`;
-      reportServiceFailure(options, {
-        service: service.name,
-        what,
-        error: concealError(service, error),
-      });
+    } catch (thrown) {
+      const error = concealError(service, thrown);
+      reportServiceFailure(options, { service: service.name, what: "an index", error });
       return options.nowMs() + retryMs;
     }
   }
@@ -52,9 +49,10 @@ export function createIndexBuilder(options: IndexBuilderOptions): { sweep(): voi
     sweep() {
       for (const build of builds) {
         const store = readStore();
-        if (isUpToDate(openIndex(store, build.table)) || options.nowMs() < build.nextMs) continue;
+        for (const table of build.tables) openIndex(store, table);
+        if (store.tableIndexes.every(isUpToDate) || options.nowMs() < build.nextMs) continue;
         build.nextMs = Number.POSITIVE_INFINITY;
-        runInTurns(runRounds(store, build), (nextMs) => {
+        runInTurns(runRounds(build.service, store), (nextMs) => {
           build.nextMs = nextMs;
         });
       }

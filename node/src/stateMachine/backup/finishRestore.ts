@@ -95,7 +95,8 @@ function* adaptService(
     const replaced = readReplaced(transaction.lookup) ?? [];
     const input: AdaptInput = { origin, carried, replaced };
     const command = toUtf8(JSON.stringify(["restored", input]));
-    const outcome = handlers[servicePrefix + service]?.(transaction, command, "run");
+    const started = handlers[servicePrefix + service]?.(transaction, command, "run");
+    const outcome = started === undefined || "kind" in started ? started : yield* started;
     const result = outcome !== undefined && "result" in outcome ? outcome.result : "";
     if (!result.startsWith("200")) throw new Error(fromUtf8(result) ?? "");
     return JSON.parse(fromUtf8(result.slice(3)) ?? "") as AdaptResult;
