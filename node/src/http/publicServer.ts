@@ -57,6 +57,12 @@ type PublicOptions = AppOptions &
     readonly logsRequests?: boolean;
   };
 
+/**
+ * How many connections may wait to be accepted. After a failover, all watches of another member arrive at once. In a long
+ * queue each would wait until its client has given up, so none would ever be served. TCP repeats the attempts that do not fit.
+ */
+const backlog = 256;
+
 /** No caller has credentials here, so a page gains nothing from its user's browser. */
 const anyOrigin = { "access-control-allow-origin": "*", "access-control-expose-headers": "*" };
 
@@ -93,8 +99,7 @@ export function servePublicRoutes(
 
   async function setListening(isWanted: boolean): Promise<void> {
     if (isWanted === server.listening) return;
-    // After a failover, all watches of another member arrive at once.
-    if (isWanted) await listen(server, options.host, port, connectionsMax);
+    if (isWanted) await listen(server, options.host, port, backlog);
     else {
       closeWaiting();
       await close(server, options.drainMs, () => server.closeAllConnections());
