@@ -265,9 +265,9 @@ test("writes to other tables do not delay a heartbeat, and an unhealthy member e
   const stream = await open("/texts");
   for (const expected of ["heartbeat", "end"]) {
     const next = stream.next();
-    vi.advanceTimersByTime(heartbeatMs - 1);
+    vi.advanceTimersByTime(heartbeatMs - 500);
     await write({ board: { 1: expected } });
-    vi.advanceTimersByTime(1);
+    vi.advanceTimersByTime(500);
     expect(await next).toBe(expected);
   }
 });
