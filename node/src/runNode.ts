@@ -16,6 +16,7 @@ import { openReporting, type Reporting } from "./startup/reporting.ts";
 import { loadConfiguredServices } from "./startup/services.ts";
 import { showFailure } from "./startup/showFailure.ts";
 import { describeStartFailure, exitBadConfiguration } from "./startup/startFailure.ts";
+import { enterServiceFolder } from "./startup/workingFolder.ts";
 import { collectWhenFirstIdle, measureProcessLoad } from "./telemetry/firstCollection.ts";
 import { createMetrics } from "./telemetry/metrics.ts";
 import { withSourceLines } from "./telemetry/sourceLines.ts";
@@ -32,7 +33,8 @@ const failedStartsMax = 3;
 
 /** Resolves once the node has started. Ends the process if it cannot start. */
 export async function runNode(): Promise<SignalHandlers> {
-  const configResult = readConfig(process.env, process.argv.slice(2));
+  const read = readConfig(process.env, process.argv.slice(2));
+  const configResult = read.ok ? { ...read, config: enterServiceFolder(read.config) } : read;
   const reporting = await openReporting(process.env, configResult.ok ? configResult.config : null);
   const filesResult = await readFiles(
     configResult.ok ? configResult.config : configResult.files,

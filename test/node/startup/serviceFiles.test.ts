@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process";
-import { readdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, realpathSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { temporaryFolder } from "../../support/folders.ts";
@@ -146,4 +146,28 @@ test("a service that two files export is loaded once", () => {
     console.log(names.filter((name) => name === "shop").join());`,
   );
   expect(stdout).toBe("shop\n");
+});
+
+test("a node enters the folder of its service's package, and its own paths keep their meaning", () => {
+  const cwd = realpathSync(temporaryFolder());
+  mkdirSync(join(cwd, "shop/src"), { recursive: true });
+  writeFileSync(join(cwd, "shop/package.json"), "{}");
+  const config = {
+    services: ["shop/src/service.ts"],
+    dataDir: "data",
+    dstackEndpoint: "./agent.sock",
+    tls: { kind: "files", certificate: "a.pem", key: "a.key" },
+  };
+  const program = `const { enterServiceFolder } = await import("${new URL("workingFolder.ts", loader)}");
+    console.log(JSON.stringify([enterServiceFolder(${JSON.stringify(config)}), process.cwd()]));`;
+  const { stdout } = spawnSync(process.execPath, ["--eval", program], { cwd, encoding: "utf8" });
+  expect(JSON.parse(stdout)).toEqual([
+    {
+      services: [join(cwd, "shop/src/service.ts")],
+      dataDir: join(cwd, "data"),
+      dstackEndpoint: join(cwd, "agent.sock"),
+      tls: { kind: "files", certificate: join(cwd, "a.pem"), key: join(cwd, "a.key") },
+    },
+    join(cwd, "shop"),
+  ]);
 });
