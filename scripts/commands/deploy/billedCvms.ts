@@ -34,7 +34,8 @@ export async function describeBilledCvms(
     const cvms = await listInTime(provider, contract);
     const rows = cvms.map(({ id, name = "", machine, state }) => {
       const [member, place] = places.find(([, { cvm }]) => cvm === id) ?? [];
-      const role = member === undefined ? "" : member in members ? "member" : formerRole;
+      const role =
+        member === undefined ? "" : Object.hasOwn(members, member) ? "member" : formerRole;
       return [id, name, place?.machine ?? machine, state, role];
     });
     const heading =

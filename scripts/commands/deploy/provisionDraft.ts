@@ -115,7 +115,7 @@ async function addDefaults(
     remove: given.remove.filter(
       (name) =>
         previous === null ||
-        name in previous.members ||
+        Object.hasOwn(previous.members, name) ||
         !(name in (previous.hosting?.members ?? {})),
     ),
     salt: Hex.random(32),

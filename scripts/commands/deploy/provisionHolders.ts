@@ -76,7 +76,9 @@ export function adviseRevocation(
   { invited = {} }: Deployment,
   down: readonly OtherMember[],
 ): string {
-  const names = down.map(({ name, tokenId }) => (name in invited ? name : `token-${tokenId}`));
+  const names = down.map(({ name, tokenId }) =>
+    Object.hasOwn(invited, name) ? name : `token-${tokenId}`,
+  );
   return `you can revoke the seat with ${names.map((name) => `--remove ${name}`).join(" ")}`;
 }
 

@@ -73,7 +73,7 @@ export async function repairEarly(
     );
     return states.every(({ wallet }) => wallet !== null);
   }
-  if (outdated.some(({ name }) => name in placed)) printLine("\nRepair");
+  if (outdated.some(({ name }) => Object.hasOwn(placed, name))) printLine("\nRepair");
   await updateMembers(rollout, placed);
   if (!isDelayed) await awaitRemovals(plan);
   return true;

@@ -69,7 +69,9 @@ export async function resolveOptions(
   const recorded = await withChainGrace(rpc, located, previousDeployment, options);
   const memberIdentifiers = { ...recorded.instances, ...member };
   const { members, unknown } = await findWallets(dir, recorded, memberIdentifiers);
-  const unreachable = Object.entries(memberIdentifiers).filter(([name]) => name in unknown);
+  const unreachable = Object.entries(memberIdentifiers).filter(([name]) =>
+    Object.hasOwn(unknown, name),
+  );
   const appCompose = await buildAppCompose(record, recorded);
   const deployment = {
     ...recorded,

@@ -12,8 +12,12 @@ import { readJson } from "../../lib/readJson.ts";
 import { furtherServicesSchema } from "../release/furtherServices.ts";
 import { kmsCaKeySchema, providerFormSchema } from "../release/providerFile.ts";
 
-export const address = z.templateLiteral(["0x", z.string().regex(/^[0-9a-f]{40}$/)]);
-const bytes32 = z.templateLiteral(["0x", z.string().regex(/^[0-9a-f]{64}$/)]);
+const hex = (digits: number) =>
+  z.templateLiteral(["0x", z.string().regex(RegExp(`^[0-9a-f]{${digits}}$`))], {
+    error: `expected 0x and ${digits} hex digits in lower case`,
+  });
+export const address = hex(40);
+const bytes32 = hex(64);
 
 const creation = z.strictObject({
   /** Random, so that no other deployment gets the same contract address. */

@@ -200,7 +200,9 @@ type Grant = {
  */
 export function needsOwnTokens(deployment: Deployment, membership: Membership): boolean {
   const { hosting, members } = deployment;
-  const hasFormer = Object.keys(hosting?.members ?? {}).some((name) => !(name in members));
+  const hasFormer = Object.keys(hosting?.members ?? {}).some(
+    (name) => !Object.hasOwn(members, name),
+  );
   return hasFormer && chooseHolder(deployment, membership) === membership.owner;
 }
 

@@ -116,12 +116,7 @@ async function planTransactions(
   for (const warning of fundWarnings) printError(`warning: ${warning}`);
   const steps: Step[] = [];
   for (const seat of seats) {
-    const own = await planAdmission(
-      holding,
-      seat,
-      record.wallets[seat.name] ?? futureWallet,
-      funds,
-    );
+    const own = await planAdmission(holding, seat, findWallet(record.wallets, seat.name), funds);
     const [assignment] = own;
     if (assignment && !seat.isAssigned && seat.token.wallet !== signer.address) {
       const what = `remove the former member of ${seat.token.name}, ${seat.token.wallet}`;
@@ -204,7 +199,7 @@ async function boot(holding: Holding, plan: JoinPlan, { name, token }: Seat): Pr
   }
   try {
     const { standing } = await membershipReader(rpc, contract).node(
-      record.wallets[name] ?? futureWallet,
+      findWallet(record.wallets, name),
     );
     if (member && image) await changeImage(rollout, record.placed, member, image);
     // A node that has left registers again only after a restart.
@@ -225,4 +220,9 @@ async function boot(holding: Holding, plan: JoinPlan, { name, token }: Seat): Pr
       { cause },
     );
   }
+}
+
+/** A token may be named `constructor`, which every object has. */
+function findWallet(wallets: Holding["record"]["wallets"], name: string) {
+  return new Map(Object.entries(wallets)).get(name) ?? futureWallet;
 }

@@ -107,7 +107,7 @@ export async function planJoin(holding: Holding, options: JoinOptions) {
     provider,
     machines,
     gateway: "gateway.invalid",
-    fetchOthers: () => holding.observe(names.flatMap((name) => record.wallets[name] ?? [])),
+    fetchOthers: () => holding.observe(Object.entries(record.wallets).flatMap(([name, wallet]) => (names.includes(name) ? wallet : []))),
     replacementAdvice: "if the machine is lost, run `join --replace` without its host",
   };
   for (const placement of placements) {
@@ -201,7 +201,7 @@ function planSeat(
   if (!isAssigned && obstacle !== null)
     return `${token.name} gets no member yet, because ${obstacle}`;
   const isTaken = (name: string) =>
-    name in record.placed ||
+    Object.hasOwn(record.placed, name) ||
     Object.values(record.tokens).includes(name) ||
     cvms.some((one) => one.name === nameCvm(contract, name));
   let name = kept ?? token.name;

@@ -121,6 +121,12 @@ test("join runs a member for each token, changes no file of the owner, and does 
   expect(copyFolder(bed.dir)).toEqual(published);
 });
 
+test("a token that is named constructor gets a member of that name", async () => {
+  await send(bed.operator, encodeMint(carol, "constructor"));
+  await succeed(runJoin([spare], carol));
+  expect(bed.listServing()).toContain("constructor");
+});
+
 test.each([1, 2, 3, 4])(
   "a replacement that is killed after transaction %i pays for nothing twice",
   async (change) => {
