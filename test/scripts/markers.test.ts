@@ -31,7 +31,7 @@ function writeFiles(folder: string, files: Readonly<Record<string, string>>): vo
 /** Commits all that Git does not ignore. @returns a folder with the commit's files */
 async function publish(repository: string): Promise<string> {
   const folder = join(temporaryFolder(), "commit");
-  await exportCommit(repository, { id: commitAll(repository) }, folder);
+  await exportCommit(repository, commitAll(repository), folder);
   return folder;
 }
 

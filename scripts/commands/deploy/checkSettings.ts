@@ -61,8 +61,8 @@ export async function checkSettings(
       // With a provider, the files are only one source of the members' variables, and its plan checks the result.
       ...(phase.name === "by-hand" ? await checkMemberFiles(options, resolved, isNew) : []),
       ...overridden.refusals,
-      ...(routes?.refusals ?? []),
-      ...(tables?.refusals ?? []),
+      // Both refuse a release that cannot be loaded.
+      ...new Set([...(routes?.refusals ?? []), ...(tables?.refusals ?? [])]),
     ],
     warnings: [
       ...(isNew ? [] : problems),

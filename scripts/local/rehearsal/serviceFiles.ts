@@ -1,21 +1,18 @@
 /**
  * Stands in for the images of a user's service. A recorded release gets its commit's files, and a made-up one gets the
- * project's files as they were at its first boot. All use the packages that the project has installed now, and a core
- * release runs the same program as its image.
+ * project's files as they were at its first boot. A core release runs the same program as its image.
  */
-import { cp, mkdtemp, realpath, symlink } from "node:fs/promises";
-import { join, relative } from "node:path";
+import { mkdtemp, realpath, symlink } from "node:fs/promises";
+import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { exportCommit } from "../../operations/release/commit.ts";
+import { printError } from "../../lib/terminal.ts";
 import { copyCore } from "../../operations/release/copyCore.ts";
 import { findServiceProject, imageFolder, serviceFile } from "../../operations/release/project.ts";
-import { isCoreVersion, noCommit, readReleases } from "../../operations/release/records.ts";
+import { isCoreVersion, type Release, readReleases } from "../../operations/release/records.ts";
+import { createServiceFolder } from "../../operations/release/serviceFolder.ts";
 
 /** @returns the arguments with which Node.js runs this image's node; null if the image has no service */
 export type FindNodeArguments = (image: string) => Promise<readonly string[] | null>;
-
-/** No image has these, and they may be large. */
-const skipped = /^(\.git|\.cluster|node_modules|deployment)$|\.(tar|tgz)$/;
 
 /**
  * @param records the files that list the rehearsal's releases
@@ -26,15 +23,9 @@ export function createServiceFiles(records: readonly string[], scratch: string):
   const folders = new Map<string, Promise<string>>();
   const cores = new Map<string, Promise<string>>();
 
-  async function copyFiles(source: string, commit: string): Promise<string> {
-    const folder = await mkdtemp(join(scratch, "image-"));
-    if (commit !== noCommit) await exportCommit(source, { id: commit }, folder);
-    else
-      await cp(source, folder, {
-        recursive: true,
-        filter: (path) => !skipped.test(relative(source, path)),
-      });
-    await symlink(join(source, "node_modules"), join(folder, "node_modules"));
+  async function copyFiles(source: string, release: Release): Promise<string> {
+    const folder = await realpath(await mkdtemp(join(scratch, "image-")));
+    for (const line of await createServiceFolder(source, release, folder)) printError(line);
     return folder;
   }
 
@@ -54,8 +45,8 @@ export function createServiceFiles(records: readonly string[], scratch: string):
     const releases = (await Promise.all(records.map(readReleases))).flat();
     const release = releases.find((each) => each.image === image);
     if (release?.service === undefined) return null;
-    const folder = folders.get(release.gitCommit) ?? copyFiles(project.folder, release.gitCommit);
-    folders.set(release.gitCommit, folder);
+    const key = `${release.gitCommit} ${isCoreVersion(release.version)}`;
+    const folder = folders.getOrInsertComputed(key, () => copyFiles(project.folder, release));
     const installed = await realpath(join(project.folder, "node_modules/dstack-cluster"));
     const own = isCoreVersion(release.version)
       ? await cores.getOrInsertComputed(installed, createCore)

@@ -1,4 +1,7 @@
-/** Compares `PUBLIC_ROUTES` and `SITES` with the routes of a release. A member starts even if nobody can call a route. */
+/**
+ * Loads the services of a release, and compares `PUBLIC_ROUTES` and `SITES` with their routes. A member starts even if
+ * nobody can call a route.
+ */
 import type { Config } from "../../../node/src/config/config.ts";
 import type { Release } from "../release/records.ts";
 import { inspectServices } from "./inspectServices.ts";
@@ -11,16 +14,14 @@ export async function checkPublicRoutes(
   { record, values }: Pick<DeployOptions, "record" | "values">,
 ): Promise<Findings & { readonly served?: readonly string[] }> {
   const { publicRoutes: routes, sites } = config;
-  const mayLackSites = sites.length === 0 && release.service !== undefined;
-  if (routes.length === 0 && !mayLackSites) return { refusals: [], warnings: [] };
+  if (routes.length === 0 && release.service === undefined) return { refusals: [], warnings: [] };
   const inspection = await inspectServices(config, release, record);
-  if ("failure" in inspection)
-    return {
-      refusals: [],
-      warnings: [
-        `${routes.length > 0 ? "PUBLIC_ROUTES" : "SITES"} is not checked, because ${inspection.failure}`,
-      ],
-    };
+  if ("failure" in inspection) {
+    if (inspection.isCertain) return { refusals: [inspection.failure], warnings: [] };
+    const warning = `the service and its routes are not checked, because ${inspection.failure}`;
+    return { refusals: [], warnings: [warning] };
+  }
+  const mayLackSites = sites.length === 0 && release.service !== undefined;
   const { problem, known, served, signedIn } = inspection;
   const noSites = `SITES is not set, so nobody could sign in and call ${signedIn.join(", ")}: add the origin of your web page to this command, such as SITES=https://app.example`;
   const refusals = mayLackSites && signedIn.length > 0 ? [noSites] : [];

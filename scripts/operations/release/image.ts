@@ -25,7 +25,7 @@ export type ImageSources = {
 /** The targets that are released. A service's Dockerfile has only the last one. */
 export type Target = "node" | "core" | "connect" | "service";
 
-const baseImagePattern = /^ARG NODE_IMAGE=(\S+)$/m;
+const baseImagePattern = /^[ \t]*(?i:ARG)[ \t]+NODE_IMAGE=["']?([^\s"']+)/m;
 const digestsSchema = z.array(z.string()).nullable();
 
 export type ImageRequest = {

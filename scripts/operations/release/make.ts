@@ -22,6 +22,7 @@ import {
   RecordError,
   type Release,
   readReleases,
+  readTemplate,
   toCoreVersion,
   toPackageVersion,
   toPlaceholderImage,
@@ -29,6 +30,7 @@ import {
   writeReleases,
 } from "./records.ts";
 import { findPullProblem } from "./registry.ts";
+import { describeOmissions } from "./serviceFolder.ts";
 import { type Sources, withSources } from "./sources.ts";
 
 export type ImageSource =
@@ -81,7 +83,7 @@ export function makeRelease(request: ReleaseRequest): Promise<MadeRelease> {
     await using archives = await mkdtempDisposable(join(tmpdir(), "archives-"));
     const oci = source.oci ?? join(archives.path, "image.tar");
     const publish = async ({ version, image, connect }: Release) => {
-      const tagged = `${source.name}:${version.replace("+", "-")}`;
+      const tagged = `${source.name}:${version.replaceAll("+", "-")}`;
       log(`pushing ${tagged}`);
       await pushImage(oci, tagged);
       if (connect?.imageId) await pushImage(toConnectArchive(oci), `${tagged}-connect`);
@@ -104,6 +106,8 @@ async function buildAndRecord(
   const { commit, service } = sources;
   const releases = await readReleases(record);
   await warnOfUncommitted(request);
+  if (service !== undefined)
+    for (const line of describeOmissions(sources.folder, sources.omissions)) log(line);
   const version = chooseVersion(request, sources, releases);
   const baseImage = await chooseBaseImage(request, sources);
   log(`release ${version} of commit ${commit.id}, on ${baseImage}`);
@@ -139,6 +143,7 @@ async function buildAndRecord(
   await mkdir(dirname(file), { recursive: true });
   await writeFile(file, template);
   if (updatedReleases !== null) await writeReleases(record, updatedReleases);
+  await readTemplate(record, version);
   return { release, isNew: updatedReleases !== null };
 }
 
@@ -179,7 +184,7 @@ function chooseVersion(
   if (
     service !== undefined &&
     request.source.kind !== "pushed" &&
-    !/^ARG VARIANT\b/m.test(dockerfile.text)
+    !/^[ \t]*(?i:ARG)[ \t]+VARIANT\b/m.test(dockerfile.text)
   ) {
     const template = "node_modules/dstack-cluster/dist/scripts/commands/new/template";
     throw new Error(

@@ -21,6 +21,25 @@ const manifestSchema = z.object({
   dependencies: z.record(z.string(), z.string()).default({}),
 });
 
+const ranges = z.record(z.string(), z.string()).optional();
+const lockedPackageSchema = z.object({
+  version: z.string().optional(),
+  dev: z.boolean().optional(),
+  optional: z.boolean().optional(),
+  hasInstallScript: z.boolean().optional(),
+  dependencies: ranges,
+  devDependencies: ranges,
+  optionalDependencies: ranges,
+});
+const lockSchema = z.object({ packages: z.record(z.string(), lockedPackageSchema).default({}) });
+
+/** @returns the packages by their paths, and the project under the empty one; none if there is no such file */
+export function readLockedPackages(file: string): z.infer<typeof lockSchema>["packages"] {
+  const parsed = readJson(readTextIfExists(file) ?? "{}", lockSchema);
+  if (parsed.ok) return parsed.value.packages;
+  throw new Error(`${basename(file)} cannot be used: ${parsed.problem}; run \`npm install\``);
+}
+
 /** Like npm, this takes the nearest package.json. @returns null if that is not a service's, such as a clone's or a client's */
 export function findServiceProject(folder = process.cwd()): ServiceProject | null {
   const file = join(folder, "package.json");

@@ -21,8 +21,8 @@ const releaseSchema = z.strictObject({
       packageHash: z.string().regex(/^[0-9a-f]{64}$/),
     })
     .optional(),
-  /** 40 hex digits. */
-  gitCommit: z.string().regex(/^[0-9a-f]{40}$/),
+  /** 40 hex digits, or 64 in a repository that uses SHA-256. */
+  gitCommit: z.string().regex(/^(?:[0-9a-f]{40}|[0-9a-f]{64})$/),
   /** Time of the commit, in seconds since the Unix epoch. The image has the same time. */
   sourceDateEpoch: z.number().int().nonnegative(),
   platform: z.string(),
@@ -101,7 +101,10 @@ export class RecordError extends Error {
  * @throws RecordError if the file is not of this format
  */
 export async function readReleases(file: string): Promise<readonly Release[]> {
-  const text = readTextIfExists(file) ?? "[]";
+  return parseReleases(readTextIfExists(file) ?? "[]", file);
+}
+
+function parseReleases(text: string, file: string): readonly Release[] {
   const parsed = readJson(text, releasesSchema);
   if (parsed.ok) return parsed.value;
   throw new RecordError(`${file} is not a record of releases: ${parsed.problem}`);
@@ -173,7 +176,10 @@ export function formatField(release: Release, field: keyof Release): string {
 
 /** Replaces the file atomically, so that nobody reads a partly written file. */
 export async function writeReleases(file: string, releases: readonly Release[]): Promise<void> {
-  await writeDurably(file, `${JSON.stringify(releases, null, 2)}\n`);
+  const text = `${JSON.stringify(releases, null, 2)}\n`;
+  // A record that cannot be read again would stop every later command.
+  parseReleases(text, `the new text of ${file}`);
+  await writeDurably(file, text);
 }
 
 export function isByDigest(image: string): boolean {

@@ -8,12 +8,10 @@
  * declarations that make members disagree, of which a deployed member only warns.
  */
 import { execFileSync, spawnSync } from "node:child_process";
-import { existsSync, globSync, realpathSync, renameSync, rmSync } from "node:fs";
-import { createRequire } from "node:module";
+import { existsSync, renameSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { readText } from "../../../node/src/lib/textFile.ts";
 import { copyCore } from "./copyCore.ts";
-import { type LockEntry, type LockFile, listRequired, packageLists } from "./imagePackages.ts";
+import { removeLeftovers, removeUnusedPackages } from "./serviceFolder.ts";
 
 const own = resolve("node_modules/dstack-cluster");
 const loadMsMax = 60_000;
@@ -30,27 +28,6 @@ function keepOnlyCore(): void {
     if (existsSync(join(own, name))) renameSync(join(own, name), join(kept, name));
   rmSync(own, { recursive: true });
   renameSync(kept, own);
-}
-
-/** `npm ci --omit=dev` also installs what some package could use, such as TypeScript. */
-function removeUnusedPackages(isCore: boolean): void {
-  const used = new Set([resolve(".")]);
-  // The set grows during the loop. A local package is a link, whose dependencies are found from its target.
-  for (const folder of used) {
-    const path = join(realpathSync(folder), "package.json");
-    const manifest: LockEntry = JSON.parse(readText(path));
-    const names = [...listRequired(manifest), ...Object.keys(manifest.optionalDependencies ?? {})];
-    for (const name of isCore && folder === own ? packageLists.core : names) {
-      // With the slash, a package that is named like a module of Node.js is searched too.
-      const candidates = createRequire(path).resolve.paths(`${name}/`) ?? [];
-      const found = candidates.map((parent) => join(parent, name)).find(existsSync);
-      if (found !== undefined) used.add(found);
-    }
-  }
-  const { packages }: LockFile = JSON.parse(readText("package-lock.json"));
-  for (const path of Object.keys(packages))
-    if (path.includes("node_modules/") && !used.has(resolve(path)))
-      rmSync(path, { recursive: true, force: true });
 }
 
 /** @returns null if the image's node cannot load the service; the reason is then printed */
@@ -82,10 +59,9 @@ function loadService(): { readonly usesContracts: boolean } | null {
 
 const isCore = process.argv[2] === "core";
 if (isCore) keepOnlyCore();
-removeUnusedPackages(isCore);
-// npm's hidden lock file names the builder's registry.
-const leftovers = ["*.tgz", "node_modules/{.bin,.package-lock.json,dstack-cluster/dist/core}"];
-for (const path of globSync(leftovers)) rmSync(path, { recursive: true });
+removeUnusedPackages(resolve("."), isCore);
+removeLeftovers(".");
+rmSync(join(own, "dist/core"), { recursive: true, force: true });
 // An .npmrc may have a token. A glob would skip hidden folders.
 execFileSync("find", [".", "-name", ".npmrc", "-delete"]);
 execFileSync("chmod", ["-R", "u=rwX,go=rX", "."]);

@@ -6,16 +6,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { z } from "zod";
-import {
-  decodeText,
-  parseFile,
-  parseJsonText,
-  readBytes,
-  readText,
-} from "../../../node/src/lib/textFile.ts";
+import { readBytes, readText } from "../../../node/src/lib/textFile.ts";
 import { readJson } from "../../lib/readJson.ts";
-import { type Commit, exportCommit, readCommit } from "./commit.ts";
-import { findServiceProject, type ServiceProject, serviceFile } from "./project.ts";
+import { type Commit, exportCommit, type Omissions, readCommit } from "./commit.ts";
+import {
+  findServiceProject,
+  readLockedPackages,
+  type ServiceProject,
+  serviceFile,
+} from "./project.ts";
 import type { Release } from "./records.ts";
 import { run } from "./tools.ts";
 
@@ -23,6 +22,7 @@ export type Sources = {
   readonly commit: Commit;
   /** A temporary folder with the commit's files. */
   readonly folder: string;
+  readonly omissions: Omissions;
   /** The version in its package.json. */
   readonly version: string;
   readonly dockerfile: { readonly path: string; readonly text: string };
@@ -43,21 +43,21 @@ export async function withSources<Result>(
   const commit = await readCommit(repository, revision);
   await using scratch = await mkdtempDisposable(join(tmpdir(), "release-"));
   const folder = join(scratch.path, "sources");
-  await exportCommit(repository, commit, folder);
+  const omissions = await exportCommit(repository, commit.id, folder);
   const manifest = readText(locate({ commit, folder }, "package.json"));
   const parsed = readJson(manifest, z.object({ version: z.string().regex(/^\w[\w.+-]*$/) }));
   if (!parsed.ok) {
     const remedy = "run `npm version 0.1.0 --no-git-tag-version`, and commit the change";
     throw new Error(`package.json of commit ${commit.id} has no valid version: ${remedy}`);
   }
-  const exported = { commit, folder, version: parsed.value.version };
+  const exported = { commit, folder, omissions, version: parsed.value.version };
   const isService = findServiceProject(repository)?.folder === repository;
   if (isService) locate(exported, serviceFile);
   const project = findServiceProject(folder);
   return await work(project ? await readService(exported, project) : readClone(exported));
 }
 
-type Exported = Pick<Sources, "commit" | "folder" | "version">;
+type Exported = Pick<Sources, "commit" | "folder" | "omissions" | "version">;
 
 function readClone(exported: Exported): Sources {
   const path = locate(exported, "compose/Dockerfile");
@@ -108,16 +108,21 @@ async function readService(
 
 /** `npm ci` would fail too, but its reason is far above the end of its output. */
 function requireCurrentLock(exported: Exported): void {
-  const read = (file: string) =>
-    Object(parseFile(locate(exported, file), (bytes) => parseJsonText(decodeText(bytes))));
-  const [manifest, locked] = [read("package.json"), read("package-lock.json").packages?.[""] ?? {}];
+  const lockFile = join(exported.folder, "package-lock.json");
+  if (!existsSync(lockFile))
+    throw new Error(
+      `commit ${exported.commit.id} has no package-lock.json in this folder: run \`npm install --package-lock-only --no-workspaces --prefix .\`, ` +
+        "and commit that file. The image is built with npm, so the lock file of pnpm, or of a workspace above, does not count",
+    );
+  const manifest = JSON.parse(readText(locate(exported, "package.json")));
+  const locked = readLockedPackages(lockFile)[""] ?? {};
   const names = Object.keys({ ...manifest.dependencies, ...manifest.devDependencies });
   const lockedNames = {
     ...locked.dependencies,
     ...locked.devDependencies,
     ...locked.optionalDependencies,
   };
-  const missing = names.find((name) => !(name in lockedNames));
+  const missing = names.find((name) => !Object.hasOwn(lockedNames, name));
   if (missing !== undefined)
     throw new Error(
       `package-lock.json of commit ${exported.commit.id} lacks ${missing}: run \`npm install\`, and commit the change`,
@@ -125,7 +130,7 @@ function requireCurrentLock(exported: Exported): void {
 }
 
 /** @returns the file's path. @throws Error if the commit lacks it */
-function locate({ commit, folder }: Omit<Exported, "version">, file: string): string {
+function locate({ commit, folder }: Pick<Exported, "commit" | "folder">, file: string): string {
   const path = join(folder, file);
   if (existsSync(path)) return path;
   throw new Error(

@@ -81,6 +81,28 @@ test("a service in a subfolder of its repository is released with only that fold
   expect(builtFiles).toContain("service.ts");
 });
 
+test("a release names the files that its image leaves out", async () => {
+  writeFileSync("partner.pem", "");
+  commitAll(project);
+  expect((await release()).complaint).toContain("leaves out partner.pem: listed in .dockerignore");
+});
+
+test("a repository with SHA-256 gets a record that can be read again", async () => {
+  runShell(project, "rm -rf .git && git init --quiet --object-format=sha256");
+  const gitCommit = commitAll(project);
+  expect(await release()).toMatchObject({ code: 0 });
+  expect(await readReleases(record)).toMatchObject([{ gitCommit }]);
+});
+
+test("a record that could not be read again is not written", async () => {
+  await release();
+  const recorded = requireRelease(await readReleases(record), "0.1.0+core");
+  await expect(writeReleases(record, [{ ...recorded, gitCommit: "" }])).rejects.toThrow(
+    "gitCommit",
+  );
+  expect(await readReleases(record)).toEqual([recorded]);
+});
+
 test("a subfolder of the service releases nothing", async () => {
   mkdirSync("lib");
   process.chdir("lib");
@@ -154,7 +176,12 @@ test.each<readonly [string, () => unknown, string]>([
     () => writeFileSync("dstack-cluster-1.tgz", "oid"),
     "without Git LFS",
   ],
-  ["no lock file", () => runShell(project, "git rm package-lock.json"), "has no package-lock.json"],
+  ["no lock file", () => runShell(project, "git rm package-lock.json"), "the lock file of pnpm"],
+  [
+    "a conflict in its lock file",
+    () => writeFileSync("package-lock.json", "{\n<<<<<<< HEAD\n}"),
+    "package-lock.json cannot be used",
+  ],
   [
     "no package",
     () => runShell(project, "git rm *.tgz"),

@@ -6,6 +6,8 @@ import { checkPublicRoutes } from "../../../../scripts/operations/deploy/checkPu
 import { noCommit, type Release } from "../../../../scripts/operations/release/records.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 
+const exportKiosk = `export * from "${import.meta.resolve("../../../support/services/kiosk.ts")}";`;
+
 function checkService(source: string, publicRoutes: readonly string[]) {
   const folder = temporaryFolder();
   const manifest = { type: "module", dependencies: { "dstack-cluster": "file:a.tgz" } };
@@ -13,6 +15,7 @@ function checkService(source: string, publicRoutes: readonly string[]) {
   writeFileSync(join(folder, "package.json"), JSON.stringify(manifest));
   writeFileSync(join(folder, "service.ts"), source);
   writeFileSync(record, "");
+  writeFileSync(join(folder, ".gitignore"), "releases.json");
   const config: Partial<Config> = {
     publicRoutes,
     services: ["/app/service.ts"],
@@ -26,15 +29,26 @@ function checkService(source: string, publicRoutes: readonly string[]) {
 }
 
 test("the entry open is shown as the routes of the release's service", async () => {
-  const kiosk = import.meta.resolve("../../../support/services/kiosk.ts");
-  expect(await checkService(`export * from "${kiosk}";`, ["open", "GET /status"])).toEqual({
+  expect(await checkService(exportKiosk, ["open", "GET /status"])).toEqual({
     refusals: [],
     warnings: [],
     served: ["POST /guess", "GET /status"],
   });
 });
 
-test("a service that fails to load in its own repository is reported with its error", async () => {
-  const { warnings } = await checkService('throw new Error("SHOP_KEY is not set");', ["GET /shop"]);
-  expect(warnings).toEqual([expect.stringMatching(/cannot be loaded here: .*SHOP_KEY is not set/)]);
+test.each([[["GET /shop"]], [[]]])(
+  "a service that fails to load is refused with its error, if the public routes are %j",
+  async (routes) => {
+    const { refusals } = await checkService('throw new Error("SHOP_KEY is not set");', routes);
+    expect(refusals).toEqual([expect.stringMatching(/cannot be loaded: .*SHOP_KEY is not set/)]);
+  },
+);
+
+test("a service is loaded in its own folder, which has only the files of its image", async () => {
+  const read = (file: string) =>
+    checkService(`process.getBuiltinModule("fs").readFileSync("${file}"); ${exportKiosk}`, []);
+  expect((await read("package.json")).refusals).toEqual([]);
+  expect((await read("releases.json")).refusals).toEqual([
+    expect.stringMatching(/ENOENT.*\nThe image leaves out releases.json: ignored by Git/),
+  ]);
 });
