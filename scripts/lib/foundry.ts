@@ -1,5 +1,7 @@
 /** Foundry's programs. */
+import { accessSync, constants } from "node:fs";
 import { createRequire } from "node:module";
+import { StartError } from "./failure.ts";
 import { npmProgram } from "./npmProgram.ts";
 
 export type FoundryProgram = "anvil" | "cast" | "forge";
@@ -22,11 +24,13 @@ export function foundryProgram(name: FoundryProgram): string {
 }
 
 /**
- * Like `foundryProgram`, but downloads the program if it is not installed.
+ * Like `foundryProgram`, but takes anvil from the variable ANVIL, and downloads a program that is not installed.
  *
  * @throws StartError with advice on other ways to get the program
  */
 export async function findOrFetchFoundryProgram(name: FoundryProgram): Promise<string> {
+  const { ANVIL: path = "" } = process.env;
+  if (name === "anvil" && path !== "") return requireExecutable(path);
   try {
     return foundryProgram(name);
   } catch {
@@ -34,6 +38,15 @@ export async function findOrFetchFoundryProgram(name: FoundryProgram): Promise<s
     const program = { dependency, source: platformPackage(name), file: `bin/${name}` };
     const anvilHint = name === "anvil" ? ", or set ANVIL to the path of one" : "";
     return npmProgram(program, `install ${dependency} with npm${anvilHint}`);
+  }
+}
+
+function requireExecutable(path: string): string {
+  try {
+    accessSync(path, constants.X_OK);
+    return path;
+  } catch {
+    throw new StartError(`${path} (from ANVIL) is not an executable program`);
   }
 }
 

@@ -55,8 +55,6 @@ export type ClusterOptions = ClusterSettings & {
   readonly faultInjection?: FaultInjection | undefined;
   /** Runs the nodes from a copy of the program, so that the installation can be replaced while they run. */
   readonly copiesProgram?: boolean;
-  /** Path of an anvil to use instead of the one from npm. */
-  readonly anvil?: string | undefined;
   /** Receives progress messages, and messages about processes that exited on their own. */
   readonly report?: (line: string) => void;
 };
@@ -92,7 +90,7 @@ export type Context = {
  */
 export async function prepare(options: ClusterOptions): Promise<Context> {
   const layout = createLayout(options.dataDir);
-  const programs = await findPrograms(options.anvil);
+  const programs = await findPrograms();
   const existing = readExistingRecord(layout, options);
   requireStopped(existing, layout);
   if (options.recoverFrom !== undefined && existing?.deployment == null) {

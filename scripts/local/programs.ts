@@ -17,17 +17,11 @@ export type Programs = {
 const simulatorMain = fileURLToPath(new URL("../../simulator/src/main.ts", import.meta.url));
 export const nodeMain = fileURLToPath(new URL("../../node/src/main.ts", import.meta.url));
 
-/**
- * @param anvilOverride a path to use instead of the one from npm
- * @throws StartError that says what is missing and how to get it
- */
-export async function findPrograms(anvilOverride: string | undefined): Promise<Programs> {
+/** @throws StartError that says what is missing and how to get it */
+export async function findPrograms(): Promise<Programs> {
   for (const program of [simulatorMain, nodeMain]) requireReadable(program);
   return {
-    anvil:
-      anvilOverride === undefined
-        ? await findOrFetchFoundryProgram("anvil")
-        : requireExecutable(anvilOverride, "ANVIL"),
+    anvil: await findOrFetchFoundryProgram("anvil"),
     node: process.execPath,
     // Looked up at each use, because the clone may change while a cluster runs.
     get simulatorMain() {
@@ -37,15 +31,6 @@ export async function findPrograms(anvilOverride: string | undefined): Promise<P
       return findBundle("node/src/main.ts") ?? nodeMain;
     },
   };
-}
-
-function requireExecutable(path: string, source: string): string {
-  try {
-    accessSync(path, constants.X_OK);
-    return path;
-  } catch {
-    throw new StartError(`${path} (from ${source}) is not an executable program`);
-  }
 }
 
 function requireReadable(path: string): void {

@@ -23,7 +23,7 @@ export type ReleasedBuild = Build & {
   readonly startCluster: typeof startCluster;
 };
 
-export const currentBuild: Build = await findPrograms(undefined);
+export const currentBuild: Build = await findPrograms();
 
 const execute = promisify(execFile);
 /** It holds the release's build, and beside it the release's packages, until the next `npm ci`. */

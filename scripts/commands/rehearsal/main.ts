@@ -60,7 +60,7 @@ async function runMachines(
   const options = await adaptOptions(prepared, { names, pccsPort, rootPassword });
   const logDir = join(options.dir, "logs");
   await mkdir(logDir, { recursive: true });
-  const processes = createProcesses(await findPrograms(undefined), logDir);
+  const processes = createProcesses(await findPrograms(), logDir);
   signal.throwIfAborted();
   // The sockets' paths must be short, so this folder is not in the deployment's.
   const scratch = await mkdtemp(join(tmpdir(), "rehearsal-"));

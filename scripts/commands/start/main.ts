@@ -103,7 +103,7 @@ type RunContext = StopRequests & {
 async function run(options: StartOptions, context: RunContext): Promise<boolean> {
   const { stopRequested, stopSignal, stopListening, stopHint, onServing } = context;
   const report = (line: string) => context.log(`${elapsed()} ${line}`);
-  const { ANVIL: anvil, DOCKER_SOCKET: dockerSocket, CHECKPOINT_MS } = process.env;
+  const { DOCKER_SOCKET: dockerSocket, CHECKPOINT_MS } = process.env;
   const { SERVICES = "" } = process.env;
   const pageFolder = findPageFolder(SERVICES) ?? undefined;
   // `app` and `verify` need a checkpoint, and would wait five seconds for the first.
@@ -114,7 +114,7 @@ async function run(options: StartOptions, context: RunContext): Promise<boolean>
   let runningCluster: Cluster | null = null;
   try {
     faultInjection = options.faults ? await loadFaultInjection(options, report) : null;
-    const clusterOptions = { ...options, ...faultInjection, anvil, dockerSocket, report };
+    const clusterOptions = { ...options, ...faultInjection, dockerSocket, report };
     const watcher = options.watch ? await loadWatcher(clusterOptions, report) : null;
     const cluster = await startOrRecover(
       {

@@ -117,7 +117,7 @@ export async function startSimulatedProviders(
     const kms = await deployDevelopmentKms(endpoint, [
       ...new Set([...allImages.map(({ hash }) => hash), ...furtherImages]),
     ]);
-    const processes = createProcesses(await findPrograms(undefined), logDir);
+    const processes = createProcesses(await findPrograms(), logDir);
     const network = createMemberNetwork(() => cvms.all, processes);
     const rpcProviders = await startProviderSet(basePort, undefined, network.findCallerMode);
     cleanups.push(rpcProviders.close);

@@ -71,7 +71,7 @@ export async function startMachines(
     JSON.parse(await readFile(appCompose, "utf8")),
   );
   const [service] = Object.values(composeSchema.parse(parse(docker_compose_file)).services);
-  const { nodeMain } = await findPrograms(undefined);
+  const { nodeMain } = await findPrograms();
   const cluster = service?.environment ?? {};
   const start = async (name: string, { http, peer }: Ports): Promise<Node> => {
     const file = join(deployment, `${name}.env`);
