@@ -15,7 +15,8 @@ const index = (architecture: string) => ({
 });
 /** By the image's name. All have the same digest. */
 const responses: Readonly<Record<string, readonly [status: number, body: object]>> = {
-  single: [200, { schemaVersion: 2, layers: [] }],
+  single: [200, { schemaVersion: 2, config: { digest: "sha256:amd64" } }],
+  "single-arm": [200, { schemaVersion: 2, config: { digest: "sha256:arm64" } }],
   index: [200, index("amd64")],
   arm: [200, index("arm64")],
   busy: [429, {}],
@@ -25,7 +26,7 @@ const responses: Readonly<Record<string, readonly [status: number, body: object]
 /** Runs until the test ends. @returns its host and port */
 export async function startFakeRegistry(): Promise<string> {
   const server = createServer(({ url = "", headers }, response) => {
-    const [, name = "", digest] = /^\/v2\/(.+)\/manifests\/(.+)$/.exec(url) ?? [];
+    const [, name = "", digest] = /^\/v2\/(.+)\/(?:manifests|blobs)\/(.+)$/.exec(url) ?? [];
     const scope = new URL(url, "http://a").searchParams.get("scope");
     if (scope !== null)
       return response
@@ -35,6 +36,8 @@ export async function startFakeRegistry(): Promise<string> {
     const challenge = `Bearer realm="http://${headers.host}/token",service="registry",scope="${needed}"`;
     if (headers.authorization !== `Bearer ${needed}`)
       return response.writeHead(401, { "www-authenticate": challenge }).end();
+    if (url.includes("/blobs/"))
+      return response.end(JSON.stringify({ os: "linux", architecture: digest?.split(":")[1] }));
     const [status, body] = (digest === publicDigest && responses[name]) || [404, {}];
     return response.writeHead(status).end(JSON.stringify(body));
   });

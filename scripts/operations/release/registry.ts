@@ -21,6 +21,7 @@ const accept = [
 const platformSchema = z.object({ os: z.string(), architecture: z.string() });
 const manifestSchema = z.object({
   schemaVersion: z.number(),
+  config: z.object({ digest: z.string() }).optional(),
   manifests: z.array(z.object({ platform: platformSchema.optional() })).optional(),
 });
 const tokenSchema = z.object({ token: z.string().optional(), access_token: z.string().optional() });
@@ -28,8 +29,7 @@ const tokenSchema = z.object({ token: z.string().optional(), access_token: z.str
 /** @param image `name@sha256:…` */
 export async function findPullProblem(image: string): Promise<PullProblem | null> {
   try {
-    const response = await fetchManifest(image);
-    const reason = await judgeResponse(response);
+    const reason = await judgeImage(toManifestUrl(image));
     return reason === null ? null : { reason, isCertain: true };
   } catch (error) {
     return {
@@ -39,7 +39,8 @@ export async function findPullProblem(image: string): Promise<PullProblem | null
   }
 }
 
-async function judgeResponse(response: Response): Promise<string | null> {
+async function judgeImage(url: string): Promise<string | null> {
+  const response = await fetchAnonymously(url);
   const { status } = response;
   if (status === 401 || status === 403)
     return "its registry asks for a login, which a CVM lacks: check the name, and make the image public";
@@ -47,16 +48,22 @@ async function judgeResponse(response: Response): Promise<string | null> {
   if (status === 404 || status === 500)
     return `its registry responds with ${status}: expected the digest that \`docker push\` prints, and not the image's id${status === 500 ? "; otherwise try again later" : ""}`;
   if (!response.ok) throw new Error(`status ${status}`);
-  const { manifests } = manifestSchema.parse(await response.json());
-  const platforms = manifests?.map((each) => `${each.platform?.os}/${each.platform?.architecture}`);
+  const { manifests, config } = manifestSchema.parse(await response.json());
+  let found = manifests?.map((each) => each.platform);
+  // Without an index, only the image's configuration names its platform.
+  if (config !== undefined) {
+    const blob = await fetchAnonymously(new URL(`../blobs/${config.digest}`, url).href);
+    if (!blob.ok) throw new Error(`status ${blob.status}`);
+    found = [platformSchema.parse(await blob.json())];
+  }
+  const platforms = found?.map((each) => `${each?.os}/${each?.architecture}`);
   return platforms?.includes(platform) === false
     ? `it was not built with --platform ${platform}`
     : null;
 }
 
-async function fetchManifest(image: string): Promise<Response> {
+async function fetchAnonymously(url: string): Promise<Response> {
   const signal = AbortSignal.timeout(timeoutMs);
-  const url = toManifestUrl(image);
   const first = await fetch(url, { headers: { accept }, signal });
   // Most registries ask even strangers for a token, which they then give to anyone.
   const challenge = first.headers.get("www-authenticate") ?? "";

@@ -15,6 +15,7 @@ test.each([
   ["missing", true, "not the image's id"],
   ["private", true, "make the image public"],
   ["arm", true, "--platform linux/amd64"],
+  ["single-arm", true, "--platform linux/amd64"],
   ["busy", false, "status 429"],
   ["portal", false, "no usable response"],
 ])("the image %s has a problem, which is certain: %s", async (name, isCertain, reason) => {
