@@ -14,6 +14,7 @@ import {
   type ExpectedState,
   findOutdatedNodes,
   findUnmetExpectation,
+  hasFailedOver,
 } from "../../lab/faults/reaction.ts";
 import { observeStartingState } from "../../lab/faults/startingState.ts";
 import { formatComparisonTable, formatMemberTable } from "../../lab/faults/table.ts";
@@ -77,6 +78,14 @@ export async function main(args: readonly string[]): Promise<Result> {
   const text = [...election.map(formatStep), "", table, ""].join("\n");
   if (missing !== null) {
     const error = `the cluster has not settled after ${timeout} s: ${missing}`;
+    if (action.kind === "nodes" && action.act === "kill" && hasFailedOver(before, after)) {
+      const warning = `warning: a new leader serves, but ${error}`;
+      return {
+        exitCode: exitCodes.success,
+        document: { ...document, warning },
+        text: `${text}\n${warning}`,
+      };
+    }
     return { exitCode: exitCodes.failure, document: { ...document, error }, text };
   }
   const settledLine = `settled ${(settledMs / 1_000).toFixed(1)} s after the command`;

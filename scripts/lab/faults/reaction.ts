@@ -56,6 +56,12 @@ export function findUnmetExpectation(
   return findUnrecordedLeader(observation);
 }
 
+/** Whether the earlier leader is down, and another node serves as the leader. */
+export function hasFailedOver(before: Observation, { nodes }: Observation): boolean {
+  const former = nodes.find(({ number }) => number === findLeader(before.nodes)?.number);
+  return former?.process === "down" && findLeader(nodes)?.trouble === null;
+}
+
 /**
  * A leader may serve before the contract names it. While the chain runs, the contract must catch up, although a node
  * with a fault on it may not see that.

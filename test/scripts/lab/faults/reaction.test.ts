@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import {
   findOutdatedNodes,
   findUnmetExpectation,
+  hasFailedOver,
 } from "../../../../scripts/lab/faults/reaction.ts";
 import {
   down,
@@ -40,6 +41,18 @@ test("a quorum that lost its leader has settled only once it has a new leader", 
   );
   const settled = withNode(elected, 3, { status: followerStatus(2, 2) });
   expect(findUnmetExpectation(settled, withAnyLeader([2, 3]))).toBeNull();
+});
+
+test("a failover has succeeded once another leader serves, even if a follower lags", () => {
+  const killed = withNode(healthyObservation, 1, down);
+  const elected = withNode(killed, 2, { status: leaderStatus(2, 2) });
+  const starting = withNode(elected, 2, { trouble: "it does not serve yet" });
+  const withoutFollower = withNode(healthyObservation, 3, down);
+  expect(
+    [elected, killed, starting, withoutFollower].map((after) =>
+      hasFailedOver(healthyObservation, after),
+    ),
+  ).toEqual([true, false, false, false]);
 });
 
 test("a cluster has not settled while a leader serves in a term that should end", () => {
