@@ -19,6 +19,13 @@ process.stdout.on("error", (error) => {
   outputError ??= error;
 });
 
+type Diversion = {
+  /** @param isShown whether the text is on the terminal too */
+  log(text: string, isShown: boolean): void;
+  onPhase(title: string): void;
+};
+
+let diversion: Diversion | null = null;
 let isStdoutReserved = false;
 let lastOutputMs = 0;
 let redact = (text: string): string => text;
@@ -42,6 +49,24 @@ export function reserveStdout(isForJson: boolean): void {
   isStdoutReserved = isForJson;
 }
 
+/** Until it is called with null, `printLine` only logs, and reports of progress replace each other on a terminal. */
+export function divertOutput(next: Diversion | null): void {
+  showStatus("");
+  diversion = next;
+}
+
+/** The cursor returns to the start of the line. */
+function showStatus(text: string): void {
+  const { isTTY, columns } = process.stderr;
+  if (diversion !== null && isTTY) process.stderr.write(`\x1b[K${text.slice(0, columns - 1)}\r`);
+}
+
+/** Prints the heading of a phase of a long command. */
+export function printPhase(title: string): void {
+  diversion?.onPhase(title);
+  printLine(`\n${title}`);
+}
+
 /** False once the reader has closed standard output, or a write to it has failed. */
 export function isOutputOpen(): boolean {
   return outputError === null;
@@ -57,7 +82,9 @@ export function printLine(text: string): void {
   observeOutput(text);
   lastOutputMs = performance.now();
   // Tabs only move the cursor to the right, so they hide nothing.
-  humanStream().write(`${redact(text).split("\t").map(printableLines).join("\t")}\n`);
+  const printable = redact(text).split("\t").map(printableLines).join("\t");
+  if (diversion === null) humanStream().write(`${printable}\n`);
+  else diversion.log(printable, false);
 }
 
 /** When `printLine` or `printError` was last called, by `performance.now()`. */
@@ -67,7 +94,9 @@ export function getLastOutputMs(): number {
 
 /** Prints a report of `progress.ts`, which does not count as the command's output. */
 export function printProgress(text: string): void {
-  process.stderr.write(`${printableLines(redact(text))}\n`);
+  const printable = printableLines(redact(text));
+  if (diversion === null) process.stderr.write(`${printable}\n`);
+  else showStatus(printable.replaceAll("\n", " "));
 }
 
 /** Prints a JSON document. Big integers become strings. */
@@ -83,7 +112,10 @@ export function printJson(document: object): void {
 export function printError(text: string): void {
   observeOutput(text);
   lastOutputMs = performance.now();
-  process.stderr.write(`${printableLines(redact(text))}\n`);
+  const printable = printableLines(redact(text));
+  showStatus("");
+  diversion?.log(printable, true);
+  process.stderr.write(`${printable}\n`);
 }
 
 /**

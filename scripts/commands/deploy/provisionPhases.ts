@@ -2,7 +2,7 @@
 
 import { membershipReader } from "../../contracts/membership.ts";
 import { UsageError } from "../../lib/command.ts";
-import { printError, printLine } from "../../lib/terminal.ts";
+import { printError, printLine, printPhase } from "../../lib/terminal.ts";
 import { finishImageMove } from "../../operations/deploy/apps.ts";
 import type { Address, Bytes32 } from "../../operations/deploy/deployment.ts";
 import { listSeats } from "../../operations/deploy/invitations.ts";
@@ -36,7 +36,7 @@ const removalMsMax = 5 * 60_000;
 export async function tryBackup(progress: Progress): Promise<void> {
   const { run, chain } = progress.plan;
   if (run.recovery === undefined || !chain.declaresRecovery) return;
-  printLine("\nTrial of the backup");
+  printPhase("Trial of the backup");
   await sendTransactions(progress, { name: "trial" });
   await updateNewcomers(progress.plan, (image) => isAllowedInTrial(progress.plan, image));
   await proveBackup(progress, run.recovery.plan.source);
@@ -44,7 +44,7 @@ export async function tryBackup(progress: Progress): Promise<void> {
 
 export async function prepareContract(progress: Progress): Promise<"mined" | "delayed"> {
   const { run, secrets } = progress.plan;
-  printLine("\nContract");
+  printPhase("Contract");
   await storeSecrets(run.options.dir, secrets);
   return await sendTransactions(progress, { name: "contract" });
 }
@@ -73,7 +73,7 @@ export async function repairEarly(
     );
     return states.every(({ wallet }) => wallet !== null);
   }
-  if (outdated.some(({ name }) => Object.hasOwn(placed, name))) printLine("\nRepair");
+  if (outdated.some(({ name }) => Object.hasOwn(placed, name))) printPhase("Repair");
   await updateMembers(rollout, placed);
   if (!isDelayed) await awaitRemovals(plan);
   return true;
@@ -100,7 +100,7 @@ export async function admitEarly(progress: Progress): Promise<void> {
 export async function bootNewcomers(progress: Progress): Promise<readonly Newcomer[]> {
   const { plan } = progress;
   const { rollout, placements, newcomers } = plan;
-  if (newcomers.length > 0) printLine("\nCVMs");
+  if (newcomers.length > 0) printPhase("CVMs");
   await updateNewcomers(
     plan,
     (image) => !plan.chain.declaresRecovery || !isAllowedInTrial(plan, image),
@@ -128,7 +128,7 @@ export async function admitNewcomers(
 ): Promise<"mined" | "delayed"> {
   if (newcomers.length === 0) return "mined";
   const { plan } = progress;
-  printLine("\nAdmission");
+  printPhase("Admission");
   if (plan.chain.waitsForToken) await awaitRemovals(plan);
   progress.choices = {
     ...progress.choices,
@@ -146,7 +146,7 @@ export async function upgradeMembers({ plan, choices }: Progress): Promise<void>
     [...plan.imageChanges].filter(([name]) => !newcomers.includes(name)),
   );
   if (imageChanges.size === 0 && outdated.every(({ name }) => newcomers.includes(name))) return;
-  printLine("\nUpgrade");
+  printPhase("Upgrade");
   await awaitRemovals(plan);
   await updateMembers(rollout, choices.hosting.members, imageChanges);
 }
@@ -173,7 +173,7 @@ export async function removeFormerEntries(progress: Progress): Promise<Holders> 
   const entries = [...formerHashes, ...formerImages, ...progress.plan.holders.kept];
   const holders = await readHolders(run, progress.chain.deployment, rollout.composeHash, entries);
   if (!isPruning && formerImages.length === 0) return holders;
-  printLine("\nRemoval from the allowlists");
+  printPhase("Removal from the allowlists");
   await sendTransactions(progress, { name: "removal", isPruning, kept: holders.kept });
   return holders;
 }

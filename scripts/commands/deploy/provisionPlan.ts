@@ -20,7 +20,13 @@ import {
   requirePresentKey,
 } from "../../operations/provision/kmsPin.ts";
 import { createOthersObserver } from "../../operations/provision/otherMembers.ts";
-import type { Cvm, Image, Machine, Placement } from "../../operations/provision/provider.ts";
+import type {
+  Cvm,
+  CvmDescription,
+  Image,
+  Machine,
+  Placement,
+} from "../../operations/provision/provider.ts";
 import { listMembers, type Member, type Rollout } from "../../operations/provision/rollout.ts";
 import type { Choices } from "./chainPhase.ts";
 import { type ChainPlan, planChain } from "./chainPlan.ts";
@@ -56,7 +62,7 @@ export type ProvisionPlan = {
   /** The machines that this operation allows in reserve. */
   readonly spares: readonly Machine[];
   /** The size and price of a CVM; null if none is created. */
-  readonly cvmDescription: string | null;
+  readonly cvmDescription: CvmDescription | null;
   /** The members that have a CVM. */
   readonly existing: readonly Member[];
   /** The members whose CVMs get another file or environment. */

@@ -49,7 +49,7 @@ export function formatProvisionPlan(plan: ProvisionPlan): string {
       transactions.map(({ what, costWeiMax }) => [what, formatEther(costWeiMax)]),
     ),
     ...section(
-      `Create these CVMs, each with ${cvmDescription}:`,
+      `Create these CVMs, each with ${cvmDescription?.text}:`,
       placements.map(({ member, machine, image }) => [
         member,
         machine.name,
@@ -87,11 +87,13 @@ export function formatProvisionPlan(plan: ProvisionPlan): string {
 /** The same plan, for `--json`. */
 export function provisionPlanToJson(plan: ProvisionPlan): object {
   const { deployment, rollout, placements, outdated, formerHashes, chain } = plan;
+  const dollars = plan.cvmDescription?.monthlyDollars ?? null;
   return {
     contract: deployment.contract,
     release: deployment.release,
     composeHash: rollout.composeHash,
     monthlyRpcCalls: estimateMonthlyCalls(rollout.members.length, deployment.values),
+    monthlyCvmDollars: dollars === null ? null : dollars * placements.length,
     plan: {
       transactions: listTransactions(plan),
       create: placements.map(({ machine, ...placement }) => ({

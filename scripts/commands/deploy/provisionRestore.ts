@@ -7,7 +7,7 @@ import { UnavailableError } from "../../clusterAccess/request.ts";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { setProgress } from "../../lib/progress.ts";
-import { printLine } from "../../lib/terminal.ts";
+import { printLine, printPhase } from "../../lib/terminal.ts";
 import type { BackupSource } from "../../operations/backup/backupFile.ts";
 import { formatCounts } from "../../operations/backup/source.ts";
 import { trySeal } from "../../operations/backup/trySeal.ts";
@@ -90,7 +90,7 @@ async function findAllowedPlacement(plan: ProvisionPlan) {
 export async function restoreBackup({ plan, choices }: Progress): Promise<void> {
   const { run, rollout, deployment } = plan;
   if (run.recovery === undefined) return;
-  printLine("\nRestore");
+  printPhase("Restore");
   const { source } = run.recovery.plan;
   const placed = choices.hosting.members;
   const members = [];

@@ -1,6 +1,6 @@
 /** The last phase of a run with a provider: verifies the cluster, and says how to use it. */
 import { exitCodes, type Result } from "../../lib/command.ts";
-import { printError, printLine } from "../../lib/terminal.ts";
+import { printError, printLine, printPhase } from "../../lib/terminal.ts";
 import { union } from "../../operations/deploy/chooseDeployment.ts";
 import { fileNames, memberName } from "../../operations/deploy/deployment.ts";
 import { writePage } from "../../operations/deploy/page.ts";
@@ -41,7 +41,7 @@ export async function verifyCluster(progress: Progress, holders: Holders): Promi
   const { recovery, options } = plan.run;
   const { dir, record } = options;
   const { hosting } = progress.choices;
-  printLine("\nVerification");
+  printPhase("Verification");
   const own = chooseVerifyOptions(plan);
   const allowed = progress.chain.allowed.composeHashes.map((hash) => hash.slice(2));
   const lenient = { ...own, quorum: true, composeHash: union(own.composeHash, allowed) };

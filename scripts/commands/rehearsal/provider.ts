@@ -12,7 +12,7 @@ import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
 import { findPageFolder } from "../../lib/pageFolder.ts";
 import { shellWord } from "../../lib/shellWord.ts";
-import { printLine } from "../../lib/terminal.ts";
+import { printError, printLine } from "../../lib/terminal.ts";
 import { servePage } from "../../local/pageServer.ts";
 import { unusableValues } from "../../local/rehearsal/options.ts";
 import {
@@ -25,9 +25,9 @@ import { readDeployment } from "../../operations/deploy/deployment.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";
 import { formatCurlCommands, type UrlTrial } from "../../operations/deploy/publicUrls.ts";
 import {
+  choosePlaceholderVersion,
   placeholderRecord,
   placeholderValues,
-  placeholderVersion,
   recordPlaceholderRelease,
 } from "../../operations/deploy/rehearse.ts";
 import { type ClusterValues, hasVariable } from "../../operations/release/appCompose.ts";
@@ -43,6 +43,7 @@ import {
 import { collectState } from "../../operations/report/collectState.ts";
 import type { Recorder } from "../../operations/report/recorder.ts";
 import { formatProvider } from "./adaptCommand.ts";
+import { startQuietOutput, summarizeDeployment } from "./quietOutput.ts";
 import { abortOnStopRequest } from "./stopRequest.ts";
 import { closeWorkspace, createWorkspace } from "./workspace.ts";
 
@@ -54,7 +55,10 @@ type Provision = (
 
 /** The real command creates root's password, and refuses other kinds of TLS. */
 const usableValues = ["TLS", "ROOT_PASSWORD"];
+const curlCountMax = 2;
 const hostCountMin = 8;
+/** The default amount lasts for 90 days, which at anvil's gas price would take a warning. */
+const fundWei = 10n ** 17n;
 
 export async function rehearseProvider(
   options: DeployOptions,
@@ -77,6 +81,28 @@ export async function rehearseProvider(
   const dir = join(options.dir, "rehearsal");
   await requireUnused(join(dir, "logs"));
   await rm(dir, { recursive: true, force: true });
+  await mkdir(join(dir, "logs"), { recursive: true });
+  // The whole output is the purpose of these two.
+  const isQuiet = !options.dryRun && replay === null;
+  const output = isQuiet ? startQuietOutput(join(dir, "logs/deploy.log")) : null;
+  let hasFailed = true;
+  try {
+    const result = await runRehearsal({ ...options, dir }, replay, provision, recorder);
+    hasFailed = result.exitCode !== exitCodes.success;
+    if (hasFailed || !isQuiet) return result;
+    return { ...result, text: `${summarizeDeployment(result)}\n${result.text}` };
+  } finally {
+    output?.end(hasFailed);
+  }
+}
+
+async function runRehearsal(
+  options: DeployOptions,
+  replay: Replay | null,
+  provision: Provision,
+  recorder: Recorder,
+): Promise<Result> {
+  const { dir } = options;
   const signal = abortOnStopRequest();
   const providers = await startSimulatedProviders(join(dir, "logs"), countHosts(options), {
     furtherImages: replay?.options.osImage,
@@ -94,7 +120,7 @@ export async function rehearseProvider(
       .finally(providers.close)
       .finally(() => lock.release());
   try {
-    const adapted = await adaptOptions({ ...options, dir }, providers);
+    const adapted = await adaptOptions(options, providers);
     // The user's own credentials must not reach even a simulated provider.
     const { PATH, HOME } = process.env;
     const result = await Promise.race([
@@ -171,7 +197,7 @@ async function adaptOptions(
       options[name].length > 0 ? [name === "device" ? "--device" : "--os-image"] : [],
     ),
   ];
-  if (unused.length > 0) printLine(`The simulated machines do not use your ${unused.join(", ")}.`);
+  if (unused.length > 0) printError(`The simulated machines do not use your ${unused.join(", ")}.`);
   if (!("CHAIN_POLL_MS" in options.values))
     printLine(
       "A rehearsal's members read the chain every few seconds, so they make far more RPC calls than real ones.",
@@ -180,6 +206,7 @@ async function adaptOptions(
   const releases = await copyReleases(options);
   const { SITES } = options.values;
   return {
+    fund: fundWei,
     ...rest,
     ...releases,
     ...(options.vmm === undefined ? {} : { vmm: vmmUrls.slice(0, options.vmm.length) }),
@@ -245,11 +272,11 @@ async function copyReleases(options: DeployOptions): Promise<Partial<DeployOptio
   await writeReleases(copy, releases);
   if (findServiceProject() !== null && release === undefined) {
     const full = !isServiceOnCore(releases, options.full);
-    return { full, ...(await makeUpRelease({ dir, full }, placeholderVersion)) };
+    return { full, ...(await makeUpRelease({ dir, full }, choosePlaceholderVersion())) };
   }
   return releases.length > 0
     ? { record: copy }
-    : await makeUpRelease(options, release ?? placeholderVersion);
+    : await makeUpRelease(options, release ?? choosePlaceholderVersion());
 }
 
 async function makeUpRelease({ dir, full }: Pick<DeployOptions, "dir" | "full">, version: string) {
@@ -279,7 +306,7 @@ async function keepRehearsal(
   const publicUrl = (document as { publicUrls: readonly UrlTrial[] }).publicUrls[0]?.url;
   const curl = `curl --cacert ${shellWord(providers.gatewayCa)}`;
   const curls = publicUrl === undefined ? [] : formatCurlCommands(options, publicUrl, curl);
-  const { release: nextRelease } = await makeUpRelease(options, "0.0.1-rehearsal");
+  const { release: nextRelease } = await makeUpRelease(options, `${choosePlaceholderVersion()}.2`);
   const bucket = await providers.startBucket().catch((error: unknown) => {
     printLine(
       `\nThere is no bucket for scheduled backups, which needs MinIO (${describeError(error)}).`,
@@ -297,13 +324,14 @@ async function keepRehearsal(
   });
   return [
     "",
-    `The cluster ${contract} serves. This is a rehearsal, and it runs until Ctrl-C.`,
+    "The cluster serves. This is a rehearsal, and it runs until Ctrl-C.",
     ...(folder === null ? [] : [`Page: ${page}`]),
-    ...(curls.length === 0 ? [] : ["Call it from any terminal:", ...curls]),
+    ...(curls.length === 0 ? [] : ["Call it from any terminal:", ...curls.slice(-curlCountMax)]),
     "In each other terminal, first run:",
     `  . ${shellWord(script)}`,
-    "There the commands of docs/dstack.md and the other guides work on the rehearsal, for example:",
+    "There the commands of the guides work on the rehearsal, for example:",
     '  npx dstack-cluster verify "$CONTRACT"',
+    "  npx dstack-cluster fault kill leader",
     `  npx dstack-cluster deploy ${formatProvider(options.vmm ?? [])} --account operator --release "$RELEASE"`,
   ].join("\n");
 }

@@ -36,12 +36,16 @@ import type { DeployOptions } from "./options.ts";
 const chainId = 8_453;
 const rpcTimeoutMs = 10_000;
 export const placeholderRecord = "releases.json";
-export const placeholderVersion = "0.0.0-rehearsal";
 
 export type Deploy = (options: DeployOptions, isQuiet?: boolean) => Promise<Result>;
 
 /** The values that a deployment needs, and that a rehearsal does not ask for. */
 export const placeholderValues = { RPC_URLS: "https://rpc.example" };
+
+/** In a service's folder, the made-up release has the service's version, so that `verify` shows it. */
+export function choosePlaceholderVersion(): string {
+  return `${findServiceProject()?.version ?? "0.0.0"}-rehearsal`;
+}
 
 /** Rehearses only the transactions, with placeholders for the members' wallets. */
 export function rehearseTransactions(options: DeployOptions, deploy: Deploy): Promise<Result> {
@@ -165,6 +169,7 @@ async function chooseRelease(
   dir: string,
 ): Promise<Pick<DeployOptions, "release" | "record">> {
   const releases = await readReleases(record);
+  const placeholderVersion = choosePlaceholderVersion();
   const forService = isServiceOnCore(releases, undefined)
     ? toCoreVersion(placeholderVersion)
     : placeholderVersion;

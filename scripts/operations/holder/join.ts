@@ -84,7 +84,7 @@ async function listActions({
   existing,
   imageChanges,
 }: JoinPlan): Promise<readonly string[]> {
-  const size = await rollout.provider.describeCvm();
+  const { text: size } = await rollout.provider.describeCvm();
   return [
     ...placements.map(
       ({ member, machine, image }) =>

@@ -107,7 +107,12 @@ export async function planJoin(holding: Holding, options: JoinOptions) {
     provider,
     machines,
     gateway: "gateway.invalid",
-    fetchOthers: () => holding.observe(Object.entries(record.wallets).flatMap(([name, wallet]) => (names.includes(name) ? wallet : []))),
+    fetchOthers: () =>
+      holding.observe(
+        Object.entries(record.wallets).flatMap(([name, wallet]) =>
+          names.includes(name) ? wallet : [],
+        ),
+      ),
     replacementAdvice: "if the machine is lost, run `join --replace` without its host",
   };
   for (const placement of placements) {

@@ -4,7 +4,7 @@ import type { Deployment } from "../deploy/deployment.ts";
 import { chooseMachineSize, choosePhalaInstanceType } from "../deploy/machineSize.ts";
 import { hexSchema, type PhalaApi } from "./phalaApi.ts";
 import type { CvmReader } from "./phalaCvms.ts";
-import type { Cvm, Machine } from "./provider.ts";
+import type { Cvm, CvmDescription, Machine } from "./provider.ts";
 
 type Context = Pick<Deployment, "chainId" | "kms" | "values" | "furtherServices"> & {
   readonly api: PhalaApi;
@@ -169,10 +169,11 @@ async function fetchInstanceType({ api, ...deployment }: Context) {
   return type;
 }
 
-export async function describeCvm(context: Context): Promise<string> {
+export async function describeCvm(context: Context): Promise<CvmDescription> {
   const { id, hourly_rate } = await fetchInstanceType(context);
-  const monthly = (hourly_rate * hoursPerMonth).toFixed(2);
-  return `${id}, at $${monthly} a month, and ${chooseMachineSize(context.values).disk} GB of disk, which is billed separately`;
+  const monthlyDollars = hourly_rate * hoursPerMonth;
+  const text = `${id}, at $${monthlyDollars.toFixed(2)} a month, and ${chooseMachineSize(context.values).disk} GB of disk, which is billed separately`;
+  return { text, monthlyDollars };
 }
 
 /** A missing or negative limit is no limit. */

@@ -84,7 +84,7 @@ export type Provider = {
   listMachines(): Promise<readonly Machine[]>;
   listCvms(contract: Address): Promise<readonly Cvm[]>;
   /** The size and the price of one CVM, for the plan. */
-  describeCvm(): Promise<string>;
+  describeCvm(): Promise<CvmDescription>;
   /**
    * Why the account cannot have this many more CVMs, in one sentence for each limit. Costs nothing.
    * @param ownCvms count against the limits even if the provider does not report the account's usage
@@ -126,6 +126,9 @@ export type Provider = {
   /** The fields of the app-compose.json that the CVM boots next. */
   fetchFile(cvm: Cvm): Promise<Readonly<Record<string, unknown>>>;
 };
+
+/** `monthlyDollars` is null on the operator's own hosts. */
+export type CvmDescription = { readonly text: string; readonly monthlyDollars: number | null };
 
 /** Unique among the CVMs of all clusters in an account. */
 export function nameCvm(contract: Address, member: string): string {

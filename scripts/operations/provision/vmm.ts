@@ -80,8 +80,10 @@ export function openVmm(options: VmmOptions): Provider {
     listMachines: () => Promise.all(urls.map((url) => readMachine(connect(url), url))),
     listCvms: async (contract) =>
       (await Promise.all(urls.map((url) => listCvms(options, url, contract)))).flat(),
-    describeCvm: async () =>
-      `${processorCount} processors, ${size.memory / 1_024} GB of memory and ${size.disk_size} GB of disk`,
+    describeCvm: async () => ({
+      text: `${processorCount} processors, ${size.memory / 1_024} GB of memory and ${size.disk_size} GB of disk`,
+      monthlyDollars: null,
+    }),
     async findLimitProblems(newCvmCount) {
       const counts = await Promise.all(urls.map((url) => countFreePlaces(connect(url))));
       const free = counts.reduce((sum, count) => sum + count, 0);

@@ -8,6 +8,7 @@ import { readJson } from "../../lib/readJson.ts";
 export type ServiceProject = {
   readonly folder: string;
   readonly name: string;
+  readonly version: string;
   /** The source of dstack-cluster in its package.json, such as `file:dstack-cluster-0.8.0.tgz`. */
   readonly dependency: string;
 };
@@ -16,8 +17,12 @@ export type ServiceProject = {
 export const imageFolder = "/app";
 export const serviceFile = "service.ts";
 
+/** It names a folder, and an image's tag. */
+export const versionSchema = z.string().regex(/^\w[\w.+-]*$/);
+
 const manifestSchema = z.object({
   name: z.string().default("service"),
+  version: versionSchema.catch("0.0.0"),
   dependencies: z.record(z.string(), z.string()).default({}),
 });
 
@@ -48,9 +53,9 @@ export function findServiceProject(folder = process.cwd()): ServiceProject | nul
   if (!existsSync(join(folder, serviceFile))) return null;
   const parsed = readJson(text, manifestSchema);
   if (!parsed.ok) throw new Error(`${file} cannot be used: ${parsed.problem}`);
-  const { name, dependencies } = parsed.value;
+  const { name, version, dependencies } = parsed.value;
   const { "dstack-cluster": dependency } = dependencies;
-  return dependency === undefined ? null : { folder, name, dependency };
+  return dependency === undefined ? null : { folder, name, version, dependency };
 }
 
 /** The command that makes a release, for advice. @param service that of the last release */

@@ -14,6 +14,7 @@ import {
   readLockedPackages,
   type ServiceProject,
   serviceFile,
+  versionSchema,
 } from "./project.ts";
 import type { Release } from "./records.ts";
 import { run } from "./tools.ts";
@@ -45,7 +46,7 @@ export async function withSources<Result>(
   const folder = join(scratch.path, "sources");
   const omissions = await exportCommit(repository, commit.id, folder);
   const manifest = readText(locate({ commit, folder }, "package.json"));
-  const parsed = readJson(manifest, z.object({ version: z.string().regex(/^\w[\w.+-]*$/) }));
+  const parsed = readJson(manifest, z.object({ version: versionSchema }));
   if (!parsed.ok) {
     const remedy = "run `npm version 0.1.0 --no-git-tag-version`, and commit the change";
     throw new Error(`package.json of commit ${commit.id} has no valid version: ${remedy}`);

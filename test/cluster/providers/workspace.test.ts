@@ -34,6 +34,21 @@ beforeAll(async () => {
 }, 5 * patienceMs);
 afterAll(() => Promise.all(terminals.map((terminal) => terminal.pressCtrlC())));
 
+test("the rehearsal has printed one screen without a warning, and logged the rest", async () => {
+  const output = terminals[0]?.output() ?? "";
+  const rows = output
+    .trimEnd()
+    .split("\n")
+    .map(({ length }) => Math.ceil(length / 100) || 1);
+  expect(
+    rows.reduce((sum, count) => sum + count),
+    output,
+  ).toBeLessThanOrEqual(24);
+  expect(output).toMatch(/\[5\/5\].*Verified.*\$219\.00 a month.* ETH.*curl .*enter\.sh/s);
+  expect(output).not.toContain("warning");
+  expect(await run("cat deployment/logs/deploy.log")).toMatch(/mint token 1.*still trust/s);
+});
+
 test("a Compose file is a new version of the same app, which waits for the grant that its sidecar prints", async () => {
   await run(`${cli} app shop --namespace -- ${callStore("put", { key, value })}`);
   await run(
