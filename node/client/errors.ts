@@ -14,6 +14,8 @@ export type Problem = {
   readonly outcome: Outcome;
   /** Human-readable. */
   readonly detail?: string;
+  /** Set if an idempotency key was refused because the command is anchored. */
+  readonly isAnchored?: boolean;
   readonly [more: string]: unknown;
 };
 

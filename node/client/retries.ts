@@ -1,4 +1,5 @@
 /** Sends a call over HTTP to one member after another, always with the same idempotency key. */
+import { anchoredKeyPrefix } from "../src/framework/anchoredKey.ts";
 import type { Discover } from "./discovery.ts";
 import {
   type CallError,
@@ -22,7 +23,7 @@ export type Connection = {
   readonly token: () => string | undefined | Promise<string | undefined>;
   /** The default, for calls without their own timeout. */
   readonly timeoutMs: number;
-  /** The default for an anchored call or a raw route's write, which is sent only once. */
+  /** The default for an anchored call or a raw route's write, whose attempts are not cut short. */
   readonly onceTimeoutMs: number;
 };
 
@@ -46,24 +47,38 @@ export async function callWithRetries<Result>(
   read: (response: Response, member: string) => Result | Promise<Result>,
 ): Promise<Result> {
   const startMs = performance.now();
+  const { idempotencyKey: key } = request;
+  const withRemainingTime = () =>
+    options.timeoutMs === undefined
+      ? options
+      : { ...options, timeoutMs: options.timeoutMs - Math.floor(performance.now() - startMs) };
   try {
-    const timed = { ...options, timeoutMs: options.timeoutMs ?? connection.timeoutMs };
-    return await sendToMembers(connection, request, timed, read);
+    const defaultMs = isAnchored(key) ? connection.onceTimeoutMs : connection.timeoutMs;
+    const timed = { ...options, timeoutMs: options.timeoutMs ?? defaultMs };
+    // Members protect a key only for the time of an ordinary call.
+    const repeatsUntilMs = startMs + (options.timeoutMs ?? connection.timeoutMs);
+    return await sendToMembers(connection, request, timed, read, repeatsUntilMs);
   } catch (error) {
     // After an indefinite attempt, a version of the service that takes a key may have run the call.
     const takesNoKey =
       error instanceof RefusedError &&
       error.code === keyUnsupported &&
       error.outcome === "definite";
-    if (!takesNoKey || request.idempotencyKey === null || request.hasOwnKey) throw error;
+    if (!takesNoKey || key === null) throw error;
+    if (error.problem.isAnchored === true && !isAnchored(key)) {
+      const anchored = { ...request, idempotencyKey: anchoredKeyPrefix + key };
+      return await callWithRetries(connection, anchored, withRemainingTime(), read);
+    }
+    if (request.hasOwnKey) throw error;
   }
-  // Only members know that a route is raw or anchored, and so takes no key.
+  // Only members know that a route takes no key, because it is raw, or anchored at a member of 0.7.0.
   const write = { ...request, kind: "write", idempotencyKey: null } as const;
-  const timeoutMs =
-    options.timeoutMs === undefined
-      ? connection.onceTimeoutMs
-      : options.timeoutMs - Math.floor(performance.now() - startMs);
+  const { timeoutMs = connection.onceTimeoutMs } = withRemainingTime();
   return await sendToMembers(connection, write, { ...options, timeoutMs }, read);
+}
+
+function isAnchored(idempotencyKey: string | null): boolean {
+  return idempotencyKey?.startsWith(anchoredKeyPrefix) === true;
 }
 
 function sendToMembers<Result>(
@@ -71,10 +86,17 @@ function sendToMembers<Result>(
   request: Request,
   options: CallOptions,
   read: (response: Response, member: string) => Result | Promise<Result>,
+  repeatsUntilMs = Number.POSITIVE_INFINITY,
 ): Promise<Result> {
   return tryMembers(connection.members, request, options, async (attempt) => {
     const { member, signal, outcome, isFirstAtMember } = attempt;
     const earlierAttempts = { outcome, idempotencyKey: request.idempotencyKey };
+    if (
+      isAnchored(request.idempotencyKey) &&
+      outcome === "indefinite" &&
+      performance.now() > repeatsUntilMs
+    )
+      throw new UnansweredError("no anchor has confirmed the call in time", earlierAttempts);
     let token: string | undefined;
     try {
       token = await runUntilAborted(signal, connection.token);
@@ -134,8 +156,8 @@ async function attemptCall<Result>(
   discover(member);
   const timeout = createTimeout(attemptTimeoutMs, outer);
   try {
-    // A write has no second attempt, so it gets the call's whole time.
-    const signal = kind === "write" ? outer : timeout.signal;
+    // A write has no second attempt, and an anchor takes long, so these get the call's whole time.
+    const signal = kind === "write" || isAnchored(idempotencyKey) ? outer : timeout.signal;
     const init = {
       method,
       headers: requestHeaders,

@@ -58,7 +58,7 @@ export function createSealedSender(
   }
 
   /**
-   * A write always fetches the key. It may be an anchored command, which cannot be repeated, so a member that is down
+   * A write always fetches the key. It may be a raw route, which cannot be repeated, so a member that is down
    * or has a new key must fail before the write has left.
    */
   async function findKey(url: string, isRead: boolean, signal: AbortSignal): Promise<Key> {

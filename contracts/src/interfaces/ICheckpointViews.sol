@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-pragma solidity 0.8.39;
+pragma solidity ^0.8.27;
 
 import {Anchor, Checkpoint} from "./MembershipTypes.sol";
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-pragma solidity 0.8.39;
+pragma solidity ^0.8.27;
 
 /// @title The Merkle tree over the log: RFC 9162 (Certificate Transparency 2.0) with SHA-256
 library MerkleLog {

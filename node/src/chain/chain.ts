@@ -41,7 +41,7 @@ import { readWithQuorum } from "./endpoints/quorumRead.ts";
 import { withLagRetries, withRateLimitRetries } from "./endpoints/retries.ts";
 import { classifyError, createRpcEndpoint, type Endpoint } from "./endpoints/rpc.ts";
 import { withSharedBlockReads } from "./endpoints/sharedBlockReads.ts";
-import { readSettledAnchorIndex } from "./finality.ts";
+import { developmentChainId, readSettledAnchorIndex } from "./finality.ts";
 import { withFailurePauses } from "./wallet/failingCalls.ts";
 import { createFeeEstimator } from "./wallet/fees.ts";
 import { type Funds, watchFunds } from "./wallet/funds.ts";
@@ -84,6 +84,8 @@ export type ClusterChain = Chain &
   PermitReader & {
     /** The contract's `VERSION` (contract/version.ts). */
     readonly contractVersion: number;
+    /** The chain's time. A development chain makes no blocks while it is idle, so its time goes on without them. */
+    chainNowMs(clusterMs: number): number;
     /** Calls any endpoint that responds, and trusts its response, except for logs and numbered blocks. */
     readonly call: Endpoints["call"];
     /** Calls any contract, and trusts the result that `rpcQuorum` endpoints agree on. */
@@ -189,6 +191,10 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
     contractVersion,
     read,
     progress: views.progress,
+    chainNowMs: (clusterMs) =>
+      chainId === developmentChainId
+        ? Math.max(clusterMs, views.reachedTimeMs(true))
+        : views.reachedTimeMs(false),
     readRegistrationStatus: createStatusReader(identification, wallet.address),
     ...createContractCalls(pauseFailingCalls(send, views, funds), keyProof),
     ...createPermitReader(failover(plainEndpoints), callContract, contract),

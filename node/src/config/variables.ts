@@ -432,7 +432,7 @@ export const variables = {
     schema: wholeNumber(1_000, thirtyDaysMs).optional(),
     group: "disk",
     description:
-      "How often the leader writes the newest checkpoint to the chain. For a new cluster, `deploy --phala` and `deploy --vmm` set it to one hour, or to more if gas is expensive.",
+      "How often the leader writes the newest checkpoint to the chain. For a new cluster, `deploy --phala` and `deploy --vmm` set it to one hour, or to more if gas is expensive. So does `start` with `SERVICES`.",
     whenUnset: "never",
     setBy: "operator",
     threat: threats.lostWrites,

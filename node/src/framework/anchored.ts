@@ -5,18 +5,17 @@ import type { AnyService } from "./anyService.ts";
 /** The contract counts its recoveries in one byte. */
 export const recoveriesMax = 255;
 
-/** A request with a key is not bound to a leader's term, and each repetition would buy another anchor. */
-export const keyRefusal = {
-  code: "idempotency.unsupported",
-  detail: "the command is anchored, so it cannot be repeated: send it without Idempotency-Key",
-} as const;
+/**
+ * Any effect of a service may depend on what an anchored command has written, so all of them wait for an anchor.
+ * @returns how many recoveries the service's effects accept; null if it has no anchored command
+ */
+export function findAcceptedRecoveries({ calls }: Pick<AnyService, "calls">): number | null {
+  const accepted = calls.flatMap(({ options }) => options.anchored ?? []);
+  return accepted.length === 0 ? null : Math.min(...accepted);
+}
 
 /** @throws Error if a declaration promises a protection that it would not get */
-export function requireValidAnchoring({
-  name,
-  calls,
-  effects,
-}: Pick<AnyService, "name" | "calls" | "effects">): void {
+export function requireValidAnchoring({ name, calls }: Pick<AnyService, "name" | "calls">): void {
   for (const { kind, route, options } of calls) {
     // Other unknown options are ignored, but this typo would silently lose the protection.
     const typo = Object.keys(options).find((key) => /anchor/i.test(key) && key !== "anchored");
@@ -29,11 +28,6 @@ export function requireValidAnchoring({
     if (!Number.isInteger(anchored) || anchored < 0 || anchored > recoveriesMax)
       throw new Error(
         `${name}: ${route}: expected anchored to be the number of recoveries to accept, from 0 to ${recoveriesMax} and usually 0, got ${quoted(anchored)}`,
-      );
-    const [effect] = effects.keys();
-    if (effect !== undefined)
-      throw new Error(
-        `${name} has the anchored command ${route} and the effect ${effect}: expected only one of the two, because effects do not wait for an anchor, and a rollback can repeat them`,
       );
   }
 }

@@ -56,6 +56,8 @@ export type Host = {
   readonly cluster: () => Cluster;
   /** For how much of the last `ms` this leader was able to serve. By default there are no outages. */
   readonly servedMsInLast?: (ms: number) => number;
+  /** The chain's time at that cluster time. By default the two are equal. */
+  readonly chainNowMs?: ((clusterMs: number) => number) | undefined;
   /** The members whose services differ from the leader's. By default there are none. */
   readonly listOtherMembers?: (() => readonly OtherMember[]) | undefined;
   /** Processor time in milliseconds, for measuring commands. */

@@ -7,7 +7,9 @@ import { readSequence, type Transaction } from "../stateMachine/transaction.ts";
 import { type Bytes, singleKey, toBytes } from "../store/bytes.ts";
 import type { Store } from "../store/store.ts";
 import type { AnyService } from "./anyService.ts";
-import type { Budget, Cluster } from "./declarations.ts";
+import { chooseTimerSuffix, readFiredMs } from "./chainTimers.ts";
+import type { Host } from "./commandTypes.ts";
+import type { Budget, TimerOptions } from "./declarations.ts";
 import { protectForeignFields } from "./declaredFields.ts";
 import type { Draft } from "./draft.ts";
 import { createDuty, type Duty, findDraftDuty } from "./duties.ts";
@@ -24,12 +26,6 @@ import {
   type WritableCells,
 } from "./tables.ts";
 import { compareWithLayout } from "./versions.ts";
-
-type Host = {
-  readonly leader: () => string | null;
-  readonly cluster: () => Cluster;
-  readonly servedMsInLast?: (ms: number) => number;
-};
 
 export type CaughtFailure = { readonly what: string; readonly error: unknown };
 
@@ -61,18 +57,27 @@ export function createCommandContext(
     readonly chargeTo: (budget: Budget) => void;
     readonly caught: CaughtFailure[];
   },
-  host: Host,
+  host: Pick<Host, "leader" | "cluster" | "servedMsInLast" | "chainNowMs">,
 ): object {
   const { servedMsInLast = (ms) => ms } = host;
   const { position, lookup } = transaction;
   const sequence = readSequence(transaction);
   let dutyCount = 0;
-  const addDuty = (duty: Omit<Duty, "id">): string => {
+  const addDuty = (duty: Omit<Duty, "id">, suffix = ""): string => {
     dutyCount += 1;
-    return createDuty(draft, duty, `${padDigits(sequence, 16)}-${padDigits(dutyCount, 6)}`);
+    return createDuty(
+      draft,
+      duty,
+      `${padDigits(sequence, 16)}-${padDigits(dutyCount, 6)}${suffix}`,
+    );
   };
   const context = {
     now: position.timeMs,
+    chainNow: () =>
+      Math.max(
+        host.chainNowMs?.(position.timeMs) ?? position.timeMs,
+        readFiredMs(draft, service.name),
+      ),
     servedMsSince: (timeMs: number) => servedMsInLast(Math.max(0, position.timeMs - timeMs)),
     index: sequence,
     logIndex: position.index + readRecoveryOffset(lookup),
@@ -91,14 +96,18 @@ export function createCommandContext(
       timeMs: number,
       { service: timerService, timer, schema }: Timer<Input>,
       input: Input,
+      options?: TimerOptions,
     ) =>
-      addDuty({
-        kind: "timer",
-        service: timerService,
-        name: timer,
-        input: schema.parse(input),
-        dueMs: timeMs,
-      }),
+      addDuty(
+        {
+          kind: "timer",
+          service: timerService,
+          name: timer,
+          input: schema.parse(input),
+          dueMs: timeMs,
+        },
+        chooseTimerSuffix(options, lookup),
+      ),
     chargeTo,
     [caughtKey]: caught,
     [pendingKey]: (id: string) => findDraftDuty(draft, "effect", id) !== null,

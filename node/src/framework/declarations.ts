@@ -60,7 +60,8 @@ export type CallOptions<
   readonly repeatable?: boolean;
   /**
    * For a command: return its result only once no host can undo it. The value is the number of the owner's recoveries
-   * to accept, usually 0. Refusals and the size of the writes are not held, so they must not depend on a secret.
+   * to accept, usually 0. Refusals and the size of the writes are not held, so they must not depend on a secret. All
+   * effects of the service then wait for an anchor too.
    */
   readonly anchored?: number;
   /**
@@ -92,6 +93,11 @@ export type EffectOptions = {
    * then stop any of them, so the service must handle that as an ordinary outcome.
    */
   readonly mayGiveUp: "service" | "root";
+};
+
+export type TimerOptions = {
+  /** The timer fires once `chainNow()` has reached its time. Hosts can delay it, but cannot make it fire early. */
+  readonly clock: "chain";
 };
 
 export type PrecheckContext<Body> = Pick<

@@ -6,6 +6,7 @@ import { readSequence, type Transaction } from "../stateMachine/transaction.ts";
 import { singleKey } from "../store/bytes.ts";
 import type { FindCommand } from "./alias.ts";
 import type { AnyService, Call } from "./anyService.ts";
+import { recordFiredTimer } from "./chainTimers.ts";
 import type { CallInputs, Command } from "./commandTypes.ts";
 import type { Draft, DraftWrite } from "./draft.ts";
 import { type Duty, findDraftDuty } from "./duties.ts";
@@ -96,8 +97,10 @@ export function executeCommand(
   // This leader or an earlier one has already finished the timer or effect. The sender could not know that.
   if (duty === null) return "204";
   draft.delete("system", singleKey(duty.key));
-  if (kind === "timer") finishTimer(service, duty, context);
-  else {
+  if (kind === "timer") {
+    recordFiredTimer(draft, duty);
+    finishTimer(service, duty, context);
+  } else {
     keepTransactions(draft, duty);
     finishEffect(service, duty, Object.assign(context, { result: command[2] }));
   }

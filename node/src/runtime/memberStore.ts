@@ -43,7 +43,7 @@ const now = () => performance.now();
 
 /** Resolves once the snapshot on the disk is read. */
 export async function openMemberStore(options: MemberStoreOptions): Promise<MemberStore> {
-  const { setup, services, chainView, getCore } = options;
+  const { setup, services, chainView, chainNowMs, getCore } = options;
   const leaseTimes = createMemberLeaseClock(setup, getCore);
   const memberFiles = openMemberFiles(
     {
@@ -78,7 +78,7 @@ export async function openMemberStore(options: MemberStoreOptions): Promise<Memb
       queuedCalls.onWritesApplied(writes, position, revision);
     },
     gatheredBytesMax: setup.retainedBytesMax,
-    handlers: createHandlers(services, { ...host, servedMsInLast }, options.aliases),
+    handlers: createHandlers(services, { ...host, servedMsInLast, chainNowMs }, options.aliases),
     automaticKeys: listKeysWithOption("automatic", services),
     ...protectServices(services),
     queuesCalls: true,

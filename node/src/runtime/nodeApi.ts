@@ -303,7 +303,7 @@ export type StoreAccess = {
    * @param beforeWrite runs just before the leader is chosen; if it throws, the request is not sent
    */
   executeRequest(
-    request: Omit<Request, "idempotencyKey">,
+    request: Omit<Request, "idempotencyKey"> & Partial<Request>,
     signal: Pick<AbortSignal, "aborted">,
     beforeWrite?: () => void,
   ): Promise<CommandResult>;

@@ -18,6 +18,10 @@ export function connectAnchoring(
     log: log.child({ part: "chain" }),
     signal,
   };
-  const { send, handleRequest } = createLeaderRequests(options);
-  return { admitAnchoredCall: createAnchoredCalls(options, send), handleRequest };
+  const requests = createLeaderRequests(options);
+  return {
+    ...createAnchoredCalls(options, requests),
+    handleRequest: requests.handleRequest,
+    send: requests.send,
+  };
 }

@@ -31,6 +31,7 @@ import type { NodeContext } from "./nodeContext.ts";
 import { connectToPeers, monitorEndpoints } from "./peers.ts";
 import { slowDownRestartLoop } from "./restartLoop.ts";
 import { returnEther } from "./returnEther.ts";
+import { createRowProver } from "./rowProofs.ts";
 import { openSecrets } from "./secrets.ts";
 import { exitBadConfiguration, haltStart } from "./startFailure.ts";
 import { trackKnowledge } from "./storedView.ts";
@@ -88,13 +89,15 @@ export async function join(
   );
 
   // Await nothing before `attach`, because the peers' first events may come in the next turn.
-  const services = connectServices(context, enclave, chain, member, secrets, clients, streams);
+  const { admit: admitAnchoredCall, ...anchoring } = connectAnchoring(context, chain, member);
+  const links = { streams, proveRow: createRowProver(clients.service, member, anchoring.send) };
+  const services = connectServices(context, enclave, chain, member, secrets, clients, links);
   const watch = watchContract(context, chain, member, attestation.verdicts, knowledge, reads);
-  const { admitAnchoredCall, ...anchoring } = connectAnchoring(context, chain, member);
   member.attach({
     peers,
     refreshView: watch.refresh,
     pollViewFaster: watch.speedUp,
+    waitForAnchor: anchoring.waitForAnchor,
     async handleMemberRequest(service, payload, from) {
       if (service === secretsService) return secrets.handleRequest(from, payload);
       if (service === liveService) return Buffer.from(JSON.stringify(clients.service.live()));

@@ -2,6 +2,7 @@
 
 import type { Steps } from "../store/steps.ts";
 import { chargeAnchor, chargeAnchorService } from "./anchorBudgets.ts";
+import { attestRow, attestRowService } from "./attestRow.ts";
 import { restoreService } from "./backup/commands.ts";
 import { incompleteBackupService, recordBackup, recordBackupService } from "./backup/lastBackup.ts";
 import { type RestoreOptions, restore } from "./backup/restore.ts";
@@ -51,6 +52,7 @@ export function handle(
   stage: Stage,
 ): Outcome | Steps<Outcome> {
   if (service === restoreService) return restore(transaction, command, options);
+  if (service === attestRowService) return attestRow(transaction, command, options.sha256);
   const { handlers: added = {} } = options;
   const candidates = Object.hasOwn(builtInHandlers, service) ? builtInHandlers : added;
   const handler = Object.hasOwn(candidates, service) ? candidates[service] : undefined;

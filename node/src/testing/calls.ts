@@ -1,5 +1,4 @@
 /** Passes the calls of a test to the services of an in-memory cluster. */
-import { keyRefusal } from "../framework/anchored.ts";
 import type { AnyService, Call } from "../framework/anyService.ts";
 import { type Result, readResult, toCallCommand, toRequest } from "../framework/command.ts";
 import { type LocalStore, querySteps, tableSteps } from "../framework/query.ts";
@@ -37,7 +36,7 @@ export function callService(
   if (call.kind === "command") {
     const command = toCallCommand(route, { params, query, body });
     const request = toRequest(definition, command, { ...sender, idempotencyKey });
-    const refusal = refuseAnchored(call, options, leader.localStore());
+    const refusal = refuseAnchored(call, leader.localStore());
     return parseResponse(refusal ?? readResult(leader.execute(encodeRequest(request))));
   }
   const read = call.kind === "watch" ? tableSteps : querySteps;
@@ -53,10 +52,8 @@ function requirePathParams(params: Readonly<Record<string, string>>): void {
 }
 
 /** There are no hosts in memory, so an anchored command needs no wait. It is refused like in a cluster. */
-function refuseAnchored({ options }: Call, asking: Asking, { lookup }: LocalStore): Result | null {
+function refuseAnchored({ options }: Call, { lookup }: LocalStore): Result | null {
   if (options.anchored === undefined) return null;
-  if (asking.idempotencyKey !== undefined)
-    return toResult(new Refusal(400, keyRefusal.code, keyRefusal));
   if ((readRecovery(lookup)?.number ?? 0) <= options.anchored) return null;
   const detail = `the command accepts at most ${options.anchored} recoveries`;
   return toResult(new Refusal(409, "command.refused", { detail }));

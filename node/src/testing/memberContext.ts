@@ -60,6 +60,7 @@ export function createMemberContext<Tables extends Fields>(
     quote: () => rejectUnsupported("there is no guest agent in memory"),
     serve: () => rejectUnsupported("there is no HTTP in memory"),
     serveAs: () => rejectUnsupported("there is no HTTP in memory"),
+    proveRow: () => rejectUnsupported("there are no signed proofs in memory"),
     prove: () => rejectUnsupported("there are no signed proofs in memory"),
     report: async (declared, input) => report(declared, input, [member]),
     warn: () => undefined,

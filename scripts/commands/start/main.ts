@@ -107,7 +107,10 @@ async function run(options: StartOptions, context: RunContext): Promise<boolean>
   const { SERVICES = "" } = process.env;
   const pageFolder = findPageFolder(SERVICES) ?? undefined;
   // `app` and `verify` need a checkpoint, and would wait five seconds for the first.
-  const nodeEnvironment = { CHECKPOINT_MS: CHECKPOINT_MS || "1000" };
+  const checkpoints = { CHECKPOINT_MS: CHECKPOINT_MS || "1000" };
+  // Anchored commands need this setting, which `deploy` chooses too.
+  const { ANCHOR_EVERY_MS = SERVICES === "" ? "" : "3600000" } = process.env;
+  const nodeEnvironment = { ...checkpoints, ANCHOR_EVERY_MS };
   if (isBuildOutdated())
     report("sources    have changed, so starts are slower until you run `npm run prepare`");
   let faultInjection: FaultInjectionHandle | null = null;

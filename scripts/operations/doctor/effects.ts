@@ -28,6 +28,7 @@ type ServiceFailure = z.infer<typeof failureSchema>;
 const ageMsMax = 300_000;
 
 const reasons: Readonly<Record<string, string>> = {
+  anchor: "it waits for an anchor",
   funds: "the service's wallet lacks funds",
   unmined: "a transaction is not mined",
   held: "it is held after a rollback, or in a drill",

@@ -23,7 +23,7 @@ const allowances: readonly Allowance[] = [
   },
   {
     markers: ["provableRow"],
-    places: /^GET \/proof$/,
+    places: /^GET \/prices\//,
     reason: "A table is declared provable so that anyone can prove its rows.",
   },
   {

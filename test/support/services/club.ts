@@ -9,6 +9,7 @@ export const club = service("club", {
 })
   .command("PUT /club/debts/:id", ({ debts, params }) => debts.set(params.id, 1))
   .command("PUT /club/members/:id", ({ members, params }) => members.set(params.id, 1))
+  .proof("GET /club/scores/:id/proof", "scores")
   .query("GET /club/size", ({ members }) => members.size)
   .command("PUT /club/scores/:id", { open: true }, ({ scores, params }) =>
     scores.set(params.id, 1),

@@ -24,6 +24,11 @@ export type Views = {
   isFailing(): boolean;
   /** As of each endpoint's last read; null if too many of those have failed. It makes no call. */
   progress(dateMs: number): ChainProgress | null;
+  /**
+   * A time that a quorum of the endpoints has shown the chain to have reached; 0 if none. It makes no call.
+   * @param countsIdleTime adds the time since each endpoint's newest block was first read
+   */
+  reachedTimeMs(countsIdleTime: boolean): number;
   /** Number of the last block read, or of a later one that a quorum of the endpoints has; 0 if none. */
   newestBlockNumber(): bigint;
 };
@@ -37,12 +42,14 @@ export function createViews(
 
   let changeCount = 0;
   let hasFailed = false;
+  let reachedMs = 0;
   const heads = new Map<Endpoint, EndpointHead>();
 
   async function query(endpoint: Endpoint): Promise<Snapshot> {
     try {
       const snapshot = await getReader(endpoint).snapshot();
       heads.set(endpoint, recordHead(heads.get(endpoint), snapshot.state.block, performance.now()));
+      reachedTimeMs(false);
       return snapshot;
     } catch (error) {
       heads.delete(endpoint);
@@ -93,6 +100,15 @@ export function createViews(
     return measureProgress([...heads.values()], quorum, { nowMs: performance.now(), dateMs });
   }
 
+  function reachedTimeMs(countsIdleTime: boolean): number {
+    const times = [...heads.values()].map(
+      ({ block, firstReadAtMs }) =>
+        block.timestampMs + (countsIdleTime ? Math.floor(performance.now() - firstReadAtMs) : 0),
+    );
+    reachedMs = Math.max(reachedMs, times.sort((a, b) => b - a)[quorum - 1] ?? 0);
+    return reachedMs;
+  }
+
   /** If only the last view counted, a stuck endpoint that always responds at the right moment would hold it for ever. */
   function newestBlockNumber(): bigint {
     const last = newest?.chainView.block.number ?? 0n;
@@ -103,6 +119,7 @@ export function createViews(
   return {
     read,
     progress,
+    reachedTimeMs,
     newestBlockNumber,
     changeCount: () => changeCount,
     isFailing: () => hasFailed,

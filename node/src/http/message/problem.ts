@@ -41,7 +41,7 @@ export type RequestFault =
       readonly reason: string;
       readonly condition: "unknownWorkload";
     }
-  | { readonly code: "idempotency.unsupported" }
+  | { readonly code: "idempotency.unsupported"; readonly isAnchored?: boolean }
   | { readonly code: "request.unknownPath" }
   | { readonly code: "request.methodNotAllowed"; readonly allowed: readonly string[] };
 
@@ -200,6 +200,8 @@ function problemExtensions(fault: Fault): Readonly<Record<string, unknown>> {
       return { health: "false", ...fault.details };
     case "members.behind":
       return { members: fault.members };
+    case "idempotency.unsupported":
+      return { isAnchored: fault.isAnchored };
     case "receipt.notYet":
       return { certifiedIndex: fault.certifiedIndex };
     case "receipt.compacted":

@@ -58,7 +58,7 @@ async function runAndWait(
   const anchored = await retryWithoutLeader(leaderWait, () =>
     service.admitAnchoredCall({ app, recoveriesMax, needsRecentRead: true }),
   );
-  let sentTerm: number | null = null;
+  let sentTerm = null as number | null;
   const committed = await retryWithoutLeader(leaderWait, () =>
     service.store.executeRequest(request, signal, () => {
       sentTerm = anchored.beforeWrite().term;
@@ -70,11 +70,12 @@ async function runAndWait(
   // A refusal has written nothing. Like a query, it promises nothing, so strangers cannot spend the budget with it.
   if (isRefused(committed)) return committed;
   // A private service's call may wait in its queue for a later leader, whose log may be another fork than this member's.
-  if (committed.term !== sentTerm)
+  const isKeyed = request.idempotencyKey !== null;
+  if (sentTerm === null || (!isKeyed && committed.term !== sentTerm))
     throw new EtcdError("anchorUnconfirmed", "the leader changed before the command ran");
   if (!room.grow(committed.result.length))
     throw new EtcdError("anchorUnconfirmed", "its response was too large to hold");
-  await anchored.confirm(signal);
+  await anchored.confirm(signal, isKeyed ? { term: sentTerm, index: committed.index } : undefined);
   return committed;
 }
 

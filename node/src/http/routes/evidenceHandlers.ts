@@ -97,9 +97,9 @@ export async function proof(
   const key = readBytesParameter(getQueryString(context), "key");
   if (isPrivateKey(key))
     throw invalid("key", "key: private keys have no proofs: expected a key that is not private");
-  const isPublic = listKeysWithOption("provable", dependencies.services).some((keys) =>
-    isWithin(key, keys),
-  );
+  // Only for built-in services is it known that no caller chooses the ids.
+  const builtIn = dependencies.services.filter(({ isBuiltIn }) => isBuiltIn);
+  const isPublic = listKeysWithOption("provable", builtIn).some((keys) => isWithin(key, keys));
   if (!isPublic) await requireRoot(dependencies, context);
   const release = dependencies.proofShares.tryAcquire(getClientNetwork(context.env?.incoming));
   if (release === null) throw overloaded("slowCalls");

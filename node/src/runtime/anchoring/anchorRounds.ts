@@ -13,8 +13,12 @@ import { commit } from "../memberCore.ts";
 import type { AnchoringOptions } from "./options.ts";
 
 type Position = { readonly index: number; readonly term: Term };
-/** Resolves with an entry that was appended after this call, once its anchor is mined; null if the round has failed. */
-export type JoinRound = (app: string) => Promise<Position | null>;
+export type AnchorRounds = {
+  /** Resolves with an entry that was appended after this call, once its anchor is mined; null if the round has failed. */
+  join(app: string): Promise<Position | null>;
+  /** The result of the newest round, which may not have ended yet. */
+  last(): Promise<Position | null>;
+};
 type Round = { readonly apps: Set<string>; readonly result: Promise<Position | null> };
 
 /** Lets calls that began together join the same round. */
@@ -24,11 +28,11 @@ const spacingMs = 250;
 const failurePauseMs = 1_000;
 const certifyMsMax = 5_000;
 
-export function createAnchorRounds(options: AnchoringOptions): JoinRound {
+export function createAnchorRounds(options: AnchoringOptions): AnchorRounds {
   const { member, chain, anchorsPerDay: perDay, count, log } = options;
   const failures = trackRepeatedFailures();
   let open: Round | null = null;
-  let previous: Promise<unknown> = Promise.resolve();
+  let previous: Promise<Position | null> = Promise.resolve(null);
   let earliestMs = 0;
   /** Apps pay only for anchors that are mined, which may happen after the round. This has each app's oldest unpaid entry. */
   const unpaid = new Map<string, number>();
@@ -78,14 +82,17 @@ export function createAnchorRounds(options: AnchoringOptions): JoinRound {
     }
   }
 
-  return (app) => {
-    if (open === null) {
-      const apps = new Set<string>();
-      open = { apps, result: previous.then(() => run(apps)) };
-      previous = open.result;
-    }
-    open.apps.add(app);
-    return open.result;
+  return {
+    join(app) {
+      if (open === null) {
+        const apps = new Set<string>();
+        open = { apps, result: previous.then(() => run(apps)) };
+        previous = open.result;
+      }
+      open.apps.add(app);
+      return open.result;
+    },
+    last: () => previous,
   };
 }
 

@@ -1,16 +1,16 @@
-/** A member's two requests to the leader for an anchored call: before the call runs, and after it. */
+/** A member's two requests to the leader for an anchored call: before the call runs, and after it. A third asks for a checkpoint. */
 import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
 import { ClusterError } from "../../errors.ts";
 import { findBudgetWaitMs } from "../../stateMachine/anchorBudgets.ts";
 import { findServingLeader, type ServingLeader } from "../calls/currentLeader.ts";
-import { createAnchorRounds } from "./anchorRounds.ts";
+import { type AnchorRounds, createAnchorRounds } from "./anchorRounds.ts";
 import { type AnchoringOptions, anchoredCallMsMax } from "./options.ts";
 
 export const anchoringService = "dstack-cluster-anchors";
 
 const requestSchema = z.object({
-  kind: z.enum(["admit", "anchor"]),
+  kind: z.enum(["admit", "anchor", "checkpoint"]),
   app: z.string().max(72),
   term: z.number(),
 });
@@ -33,19 +33,30 @@ export type SendToLeader = (
 
 const retry = { kind: "retry" } as const;
 const checkLeaderEveryMs = 100;
+/** Strangers can ask for checkpoints, and each costs every member a state hash and a signature. */
+const checkpointSpacingMs = 1_000;
 
 export function createLeaderRequests(options: AnchoringOptions): {
   readonly send: SendToLeader;
+  readonly lastRound: AnchorRounds["last"];
   handleRequest(payload: Uint8Array): Promise<Uint8Array>;
 } {
   const { runner, calls, peers } = options.member;
-  const joinRound = createAnchorRounds(options);
+  const rounds = createAnchorRounds(options);
+  let checkpointMs = Number.NEGATIVE_INFINITY;
 
   async function handle({ kind, app, term }: LeaderRequest): Promise<LeaderResponse> {
+    if (kind === "checkpoint") {
+      if (performance.now() - checkpointMs < checkpointSpacingMs) return retry;
+      checkpointMs = performance.now();
+      const index = runner.replica().commitIndex;
+      runner.input({ kind: "checkpoint-requested", index });
+      return { kind: "done", index };
+    }
     const detail = explainDisabled(options);
     if (detail !== null) return { kind: "refused", error: "anchorUnsupported", detail };
     const position = await (kind === "anchor"
-      ? joinRound(app)
+      ? rounds.join(app)
       : calls.read((ticket) => runner.read(ticket)));
     if (position?.term !== term) return retry;
     await calls.waitUntilApplied(position.index);
@@ -68,6 +79,7 @@ export function createLeaderRequests(options: AnchoringOptions): {
   }
 
   return {
+    lastRound: rounds.last,
     async send(leader, fields) {
       const request = { ...fields, term: leader.term };
       const pending = (leader.isSelf ? handle(request) : forward(leader, request)).catch(toRetry);

@@ -7,6 +7,8 @@ export type AnchoredRequest = {
   readonly needsRecentRead?: boolean;
 };
 
+type KeyedOutcome = { readonly term: number; readonly index: number };
+
 export type AnchoredCall = {
   /**
    * Call this in the same turn in which a write is sent.
@@ -15,9 +17,25 @@ export type AnchoredCall = {
    * @throws CallError leader.unknown, EtcdError anchorUnavailable
    */
   readonly beforeWrite: () => { readonly term: number };
-  /** Call this once the outcome is definite. Resolves when it may be revealed. @throws EtcdError anchorUnconfirmed */
-  confirm(signal: Pick<AbortSignal, "aborted">): Promise<void>;
+  /**
+   * Call this once the outcome is definite. Resolves when it may be revealed.
+   *
+   * @param keyed for a request with an idempotency key: the term in which it was sent, and the entry that has first run it
+   * @throws EtcdError anchorUnconfirmed
+   */
+  confirm(signal: Pick<AbortSignal, "aborted">, keyed?: KeyedOutcome): Promise<void>;
 };
+
+/**
+ * At the leader, resolves once an anchor covers an entry of its committed log. It pays for an anchor only if none does.
+ *
+ * @throws like `AdmitAnchoredCall`; EtcdError anchorUnconfirmed
+ */
+export type WaitForAnchor = (
+  request: AnchoredRequest,
+  signal: Pick<AbortSignal, "aborted">,
+  index: number,
+) => Promise<void>;
 
 /**
  * Call this before an anchored call runs. Once it resolves, even a local read is linearizable.

@@ -24,6 +24,7 @@ import type { ServingLeader } from "../calls/currentLeader.ts";
 import type { Count, Log } from "../ports.ts";
 import type { SharedSecrets } from "../secrets/sharedSecrets.ts";
 import type { Replicated } from "../state/replicated.ts";
+import { type Anchors, bindAnchorSteps } from "./anchoredEffects.ts";
 import { createDutyQueue, inFlightMax, type QueuedDuty, startsPerTurnMax } from "./dutyQueue.ts";
 import { createEffectsReporter, type EffectsReport } from "./effectsReport.ts";
 import {
@@ -55,6 +56,9 @@ export type DutiesOptions = {
   readonly nowMs: () => number;
   /** Milliseconds since the Unix epoch. */
   readonly wallMs: () => number;
+  readonly chainNowMs?: Host["chainNowMs"];
+  /** Without it, no effect waits for an anchor. */
+  readonly anchors?: Anchors;
   /** Executes a request. Resolves once it is committed. */
   readonly executeRequest: (request: Uint8Array) => Promise<{ readonly result: string }>;
   readonly secrets: SharedSecrets;
@@ -127,7 +131,8 @@ export function createDuties(options: DutiesOptions): Duties {
       if (isRestoring(lookup) || readIndexOffset(lookup) !== indexOffset) forgetDuties();
       indexOffset = readIndexOffset(lookup);
       if (isRestoring(lookup)) return [];
-      if (findsNew) dutyQueue.refresh(system, moment.system, wallMs());
+      if (findsNew)
+        dutyQueue.refresh(system, moment.system, wallMs(), options.chainNowMs?.(wallMs()));
       return dutyQueue
         .selectDue(nowMs(), findsNew ? inFlightMax : startsPerTurnMax)
         .map((queued) => ({ queued, duty: findStoredDuty(queued, system, moment.system) }));
@@ -207,7 +212,7 @@ function createAttempter(options: DutiesOptions & { readonly transact: Transact 
     }
     try {
       requirePrivateCode(service, replicated().read(readProtection));
-      task.completion ??= await runDuty(options, service, duty, { attempt, signal });
+      task.completion ??= await runDuty(options, service, duty, task, signal);
       await options.executeRequest(task.completion);
       return true;
     } catch (error) {
@@ -276,7 +281,8 @@ async function runDuty(
   options: DutiesOptions & { readonly transact: Transact },
   service: AnyService,
   duty: Duty,
-  { attempt, signal }: { readonly attempt: number; readonly signal: AbortSignal },
+  task: QueuedDuty,
+  signal: AbortSignal,
 ): Promise<Uint8Array> {
   const { kind, id, name, input } = duty;
   options
@@ -292,10 +298,17 @@ async function runDuty(
   const effect = service.effects.get(name);
   if (effect === undefined) throw new Error(`this version has no effect named ${name}`);
   const abortSignal = AbortSignal.any([signal, AbortSignal.timeout(effectMsMax)]);
+  const anchorStep = bindAnchorSteps(options.anchors, service, task, abortSignal);
+  if (anchorStep !== null) {
+    const offset = options.replicated().read((_store, _moment, lookup) => readIndexOffset(lookup));
+    const index = Number.parseInt(id, 10) - offset;
+    // An effect from a backup has no entry in this log.
+    await anchorStep("start", index > 0 ? index : undefined);
+  }
   let transactionCount = 0;
   const context: EffectContext<Mined | null> = {
     id,
-    attempt,
+    attempt: task.attempts,
     signal: abortSignal,
     recovery: options.replicated().read((_store, _moment, lookup) => readRecovery(lookup)),
     wallet: () =>
@@ -306,7 +319,7 @@ async function runDuty(
     async transact(outgoing) {
       transactionCount += 1;
       const mined = await runOutsideService(() =>
-        options.transact(service, { id, nth: transactionCount }, outgoing),
+        options.transact(service, { id, nth: transactionCount }, outgoing, anchorStep),
       );
       if (mined !== null || effect.options.mayGiveUp !== undefined) return mined;
       throw new Error(`a transaction was given up, but this version of ${name} lacks mayGiveUp`);

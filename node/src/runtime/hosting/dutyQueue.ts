@@ -1,5 +1,10 @@
 /** Chooses which timers and effects of services to run next. Each service has its own limits. */
-import { listEffectsAfter, listTimersDueBy, type PendingDuty } from "../../framework/duties.ts";
+import {
+  isTimerDue,
+  listEffectsAfter,
+  listTimersDueBy,
+  type PendingDuty,
+} from "../../framework/duties.ts";
 import type { Keyspace } from "../../store/keyspace.ts";
 import type { Failure } from "./failures.ts";
 
@@ -14,6 +19,8 @@ export type QueuedDuty = PendingDuty & {
   nextAttemptMs: number;
   /** The entry that finishes a timer, or an effect that has run, while it is unknown whether that entry was committed. */
   completion: Uint8Array | null;
+  /** The entry that an anchor has to cover before each step (anchoredEffects.ts). */
+  anchorIndexes?: Map<string, number>;
 };
 
 /** Maximum number of timers, or effects, that one service can start in one turn of the event loop. */
@@ -31,7 +38,7 @@ type Group = { readonly untried: Set<QueuedDuty>; readonly tried: Set<QueuedDuty
 
 export type DutyQueue = {
   /** Finds new effects and timers that are due. There may be very many effects, so each is read only once. */
-  refresh(system: Keyspace, revision: number, wallMs: number): void;
+  refresh(system: Keyspace, revision: number, wallMs: number, chainMs?: number): void;
   /** The caller must start or remove each of them. @param countMax how many may then be in progress for each service */
   selectDue(nowMs: number, countMax: number): readonly QueuedDuty[];
   /** Effects are in the order in which they were started. */
@@ -72,13 +79,15 @@ export function createDutyQueue(earlierDuties: readonly QueuedDuty[] = []): Duty
   }
 
   return {
-    refresh(system, revision, wallMs) {
+    refresh(system, revision, wallMs, chainMs = wallMs) {
       const effects = listEffectsAfter(lastEffectId, system, revision);
       lastEffectId = effects.at(-1)?.id ?? lastEffectId;
       const page = { after: lastTimerId, countMax: timersPerPage };
-      const timers = listTimersDueBy(wallMs, system, revision, page);
+      const timers = listTimersDueBy(Math.max(wallMs, chainMs), system, revision, page);
       lastTimerId = timers[timersPerPage - 1]?.id ?? "";
-      for (const duty of [...timers, ...effects]) if (!dutiesById.has(duty.id)) add(duty, wallMs);
+      const dueTimers = timers.filter(({ id }) => isTimerDue(id, wallMs, chainMs));
+      for (const duty of [...dueTimers, ...effects])
+        if (!dutiesById.has(duty.id)) add(duty, wallMs);
       if (lastTimerId === "") earlierById.clear();
     },
     selectDue: (nowMs, countMax) =>

@@ -77,11 +77,11 @@ export function createKeeper(options: KeeperOptions) {
     /** Another chain's endpoints may contain API keys, so they are not stored. A leader learns them from the next transaction. */
     track:
       (transact: Transact): Transact =>
-      async (service, position, outgoing) => {
+      async (service, position, outgoing, anchorStep) => {
         const { rpcUrls } = outgoing;
         const { chain } = (await options.openWallets(service.name, rpcUrls)).wallet;
         watch({ service, chain, rpcUrls });
-        return await transact(service, position, outgoing);
+        return await transact(service, position, outgoing, anchorStep);
       },
     /** Call this only while this member leads. */
     sweep(term: Term): void {

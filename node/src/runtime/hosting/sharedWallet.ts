@@ -20,9 +20,9 @@ export type SignedTransaction = {
   readonly isEmpty?: true;
 };
 
-/** Why a wallet cannot get a transaction mined now. */
+/** Why a wallet cannot get a transaction mined now, or why an effect has to wait. */
 export class WalletError extends Error {
-  readonly reason: "funds" | "unmined" | "held";
+  readonly reason: "funds" | "unmined" | "held" | "anchor";
   /** The message without the amounts, which may come from private tables. */
   readonly summary: string;
 

@@ -21,6 +21,7 @@ import {
 import type { Mined, Outgoing } from "../../framework/service.ts";
 import { encodeRequest } from "../../stateMachine/request.ts";
 import type { Replicated } from "../state/replicated.ts";
+import type { AnchorStep } from "./anchoredEffects.ts";
 import { createGapFiller, type GapFillerOptions } from "./nonceGaps.ts";
 import {
   NonceGapError,
@@ -43,6 +44,7 @@ export type Transact = (
   service: AnyService,
   position: { readonly id: string; readonly nth: number },
   outgoing: Outgoing,
+  anchorStep?: AnchorStep | null,
 ) => Promise<Mined | null>;
 
 type Versions = readonly SignedTransaction[];
@@ -53,6 +55,7 @@ type Attempt = {
   readonly key: TransactionKey;
   readonly wallets: ServiceWallets;
   readonly outgoing: Outgoing;
+  readonly anchorStep: AnchorStep | null;
 };
 
 export function createTransact(options: TransactOptions): Transact {
@@ -61,11 +64,11 @@ export function createTransact(options: TransactOptions): Transact {
   /** Many effects may wait behind one gap. They fill it one at a time, so that it is reported once. */
   let filling: Promise<unknown> = Promise.resolve();
 
-  return async (service, effect, outgoing) => {
+  return async (service, effect, outgoing, anchorStep = null) => {
     const wallets = await options.openWallets(service.name, outgoing.rpcUrls);
     const key = { ...effect, chain: wallets.wallet.chain, generation: wallets.generation };
     try {
-      return await send({ service, key, wallets, outgoing });
+      return await send({ service, key, wallets, outgoing, anchorStep });
     } catch (error) {
       if (!(error instanceof NonceGapError)) throw error;
       const filled = filling.then(() => fillGap(service.name, wallets, error));
@@ -162,10 +165,13 @@ function createSend({ replicated, executeRequest, wallMs, log }: TransactOptions
 
   return async (attempt: Attempt): Promise<Mined | null> => {
     const recorded = await takeNonce(attempt);
-    if (recorded.signed.length === 0) return null;
-    const signed = recorded.isGivenUp
-      ? await addEmptyVersion(attempt, recorded.signed)
-      : recorded.signed;
+    const signed =
+      recorded.isGivenUp && recorded.signed.length > 0
+        ? await addEmptyVersion(attempt, recorded.signed)
+        : recorded.signed;
+    // With no version, this anchors that the transaction is given up.
+    await attempt.anchorStep?.(`${attempt.key.nth} ${signed.length}`);
+    if (signed.length === 0) return null;
     const confirmed = await attempt.wallets.wallet.send(signed);
     if (confirmed === null) return raiseFee(attempt, signed);
     const mined = await requireLasting(attempt, signed, confirmed);

@@ -104,6 +104,7 @@ export const rowKinds: Readonly<Record<SpaceName, readonly RowKind[]>> = {
     ...[
       "alarm/noSpace",
       "anchorBudgets",
+      "attested/",
       "auth/enabled",
       "auth/secret",
       "auth/used/",

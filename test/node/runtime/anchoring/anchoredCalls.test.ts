@@ -54,10 +54,10 @@ function createFollower() {
     signal: new AbortController().signal,
   } as unknown as AnchoringOptions;
   const runRound = vi.fn(append);
-  const admit = createAnchoredCalls(options, async (_leader, { kind }) => ({
-    kind: "done",
-    index: kind === "admit" ? 1 : runRound(),
-  }));
+  const { admit } = createAnchoredCalls(options, {
+    send: async (_leader, { kind }) => ({ kind: "done", index: kind === "admit" ? 1 : runRound() }),
+    lastRound: async () => null,
+  });
   return { hosts, replica, calls, anchorAt, append, show, read, options, runRound, admit };
 }
 
@@ -152,7 +152,7 @@ test("a call is admitted only if it accepts the recoveries", async () => {
 
 test("a call is refused if the leader does not know the request", async () => {
   const { options } = createFollower();
-  const admit = createAnchoredCalls(options, createLeaderRequests(options).send);
+  const { admit } = createAnchoredCalls(options, createLeaderRequests(options));
   await expect(admit(request)).rejects.toThrow("the leader's release is too old");
 });
 

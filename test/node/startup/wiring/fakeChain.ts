@@ -141,7 +141,6 @@ export function createFakeChain(genesisSize: number, app: { appId: string; kmsRo
     const sender = options.wallet.address;
     const read: typeof call = (get) =>
       chain.blind.has(sender) ? Promise.reject(unreachable("it is blocked")) : call(get);
-    const record = (name: string) => () => send(name, (before) => before);
     return {
       chainId: 1,
       contract: options.contract,
@@ -156,6 +155,7 @@ export function createFakeChain(genesisSize: number, app: { appId: string; kmsRo
         }),
       readVersionStatus: () => read(() => chain.versionStatus),
       progress: () => ({ height: readView().block.number, lagMs: 0 }),
+      chainNowMs: () => readView().block.timestampMs,
       policyVersion: () => policyVersion,
       readRegistrationStatus: () =>
         call(() => {
@@ -176,15 +176,22 @@ export function createFakeChain(genesisSize: number, app: { appId: string; kmsRo
           mandate === before.mandate ? startTerm(before, findMember(successorSlot)) : null,
         ),
       coldStart: (start) => send("coldStart", coldStart({ ...start, sender }, sha256Chain)),
-      announceBoot: record("announceBoot"),
-      castVote: record("castVote"),
-      submitRemoval: record("submitRemoval"),
-      anchor: record("anchor"),
+      ...recordCalls((name) => send(name, (before) => before)),
       ...unusedParts,
     };
   }
 
   return chain;
+}
+
+/** The transactions that change nothing in the model. */
+function recordCalls(record: (name: string) => Promise<void>) {
+  return {
+    announceBoot: () => record("announceBoot"),
+    castVote: () => record("castVote"),
+    submitRemoval: () => record("submitRemoval"),
+    anchor: () => record("anchor"),
+  };
 }
 
 function createBlocks() {

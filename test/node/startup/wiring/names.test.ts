@@ -133,11 +133,16 @@ test("only root reads a guarded table whose key is among a user's own keys", asy
   expect((await root("POST /v3/kv/range", toRange("shop/"))).body).toMatchObject({ count: "2" });
 });
 
-test("anyone gets the proof of a provable row, but no proof of absence with another key's hash", async () => {
+test("a stranger gets a provable row's receipt, but no path in the state's tree, which shows other keys", async () => {
   const { root, stranger } = await serveClub();
   await stranger("PUT /club/scores/bob");
   const route = "GET /proof?key=dstack-cluster/club/scores/";
-  await until(async () => expect((await stranger(`${route}bob`)).status).toBe(200));
+  expect((await stranger("GET /club/scores/bob/proof")).body).toEqual({
+    row: expect.any(Number),
+    proof: expect.stringMatching(/^0x/),
+  });
+  expect((await stranger("GET /club/scores/absent/proof")).status).toBe(404);
+  expect((await stranger(`${route}bob`)).status).toBe(401);
   expect((await stranger(`${route}absent`)).status).toBe(401);
   expect((await root(`${route}absent`)).body).toMatchObject({ held: null });
 });

@@ -67,12 +67,9 @@ test("the gateway sees neither routes nor texts, and whatever it does, a command
     gateway.nextCalls.push(attack);
     expect(await post(`planted ${name}`)).toBe(texts.push(`planted ${name}`));
   }
-  // The first request only learns that the command takes no key.
-  gateway.nextCalls.push((forward) => forward(), attacks.denies);
-  await expect(postAnchored("planted anchor")).rejects.toMatchObject({
-    name: "UnansweredError",
-    outcome: "indefinite",
-  });
+  // The first request only learns that the command is anchored.
+  gateway.nextCalls.push((forward) => forward(), attacks.denies, attacks.replays);
+  await postAnchored("planted anchor");
   texts.push("planted anchor");
   expect(await list()).toEqual(texts);
   await until(() => expect(seen).toEqual(texts));

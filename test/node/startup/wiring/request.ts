@@ -14,7 +14,11 @@ export type Response = {
 
 export function createRequester(origin: string) {
   /** @param route such as `GET /status` */
-  return async (route: string, body?: object, options: RequestOptions = {}): Promise<Response> => {
+  return async (
+    route: string,
+    body?: object | number,
+    options: RequestOptions = {},
+  ): Promise<Response> => {
     const [method, path = ""] = route.split(" ");
     const send = origin.startsWith("https:") ? requestHttps : requestHttp;
     const request = send(origin + path, {
