@@ -128,9 +128,13 @@ function toRefusedError(
   const { status, code } = problem;
   const isBeforeService =
     status === 401 || status === 403 || code === keyUnsupported || /^(request|http)\./.test(code);
+  const isBeforeAnchoring =
+    code === "command.refused" && isAnchored(earlierAttempts.idempotencyKey);
   return new RefusedError(
     problem,
-    isBeforeService ? earlierAttempts : { ...earlierAttempts, outcome: "definite" },
+    isBeforeService || isBeforeAnchoring
+      ? earlierAttempts
+      : { ...earlierAttempts, outcome: "definite" },
   );
 }
 

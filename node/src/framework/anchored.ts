@@ -7,7 +7,7 @@ export const recoveriesMax = 255;
 
 /**
  * Any effect of a service may depend on what an anchored command has written, so all of them wait for an anchor.
- * @returns how many recoveries the service's effects accept; null if it has no anchored command
+ * @returns how many recoveries the service's effects and proofs accept; null if it has no anchored command
  */
 export function findAcceptedRecoveries({ calls }: Pick<AnyService, "calls">): number | null {
   const accepted = calls.flatMap(({ options }) => options.anchored ?? []);

@@ -14,7 +14,9 @@ import {
 } from "../framework/duties.ts";
 import { protectServices } from "../framework/protection.ts";
 import type { LocalStore } from "../framework/query.ts";
+import { readRecovery } from "../framework/recovery.ts";
 import type { Cluster } from "../framework/service.ts";
+import type { Anchors } from "../runtime/hosting/anchoredEffects.ts";
 import { createDuties, type DutiesOptions } from "../runtime/hosting/duties.ts";
 import { findWalletError } from "../runtime/hosting/failures.ts";
 import type { SharedSecrets } from "../runtime/secrets/sharedSecrets.ts";
@@ -116,6 +118,7 @@ export function createLeader(
       },
     }),
     isTermApplied: () => true,
+    anchors: createAnchors(localStore),
     nowMs: () => clock.nowMs,
     wallMs: () => clock.nowMs,
     async executeRequest(request) {
@@ -166,6 +169,17 @@ export function createLeader(
         isSelf: true,
       });
       await duties.settled();
+    },
+  };
+}
+
+/** There are no hosts in memory, so only a recovery holds an effect back. */
+function createAnchors(localStore: () => LocalStore): Anchors {
+  return {
+    commitIndex: () => localStore().seen.index,
+    async waitFor({ recoveriesMax }) {
+      if ((readRecovery(localStore().lookup)?.number ?? 0) > recoveriesMax)
+        throw new Error(`the service accepts at most ${recoveriesMax} recoveries`);
     },
   };
 }

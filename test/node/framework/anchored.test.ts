@@ -1,5 +1,7 @@
 import { expect, test } from "vitest";
+import { chooseTimerSuffix } from "../../../node/src/framework/chainTimers.ts";
 import { service, table, z } from "../../../node/src/framework/service.ts";
+import { toBytes } from "../../../node/src/store/bytes.ts";
 import { inMemory } from "../../../node/src/testing/inMemory.ts";
 import { lots } from "../../support/services/lots.ts";
 
@@ -41,6 +43,27 @@ test("in memory, a repeated bid counts once, and the lot closes by the chain's t
   await cluster.advance(0);
   await cluster.carryOutEffects();
   expect(cluster.transactions).toMatchObject([{ value: "9" }]);
+});
+
+test("after a recovery that has lost a bid, the lot is neither paid nor proved", async () => {
+  const cluster = inMemory([lots], 0);
+  const params = { id: "lamp" };
+  cluster.call("PUT /lots/:id", { params, body: { endsMs: 1_000, seller: `0x${"5".repeat(40)}` } });
+  cluster.call("POST /lots/:id/bids", { params, body: 7 });
+  const backup = cluster.backup();
+  cluster.call("POST /lots/:id/bids", { params, body: 9 });
+  cluster.recover(backup);
+  await cluster.advance(1_000);
+  await cluster.carryOutEffects();
+  expect(String(cluster.effects()[0]?.lastError)).toContain("accepts at most 0 recoveries");
+  expect(cluster.transactions).toEqual([]);
+  expect((await cluster.fetch("/lots/lamp/proof")).status).toBe(409);
+});
+
+test("no timer goes by the chain's time while a member of 0.7.0 may lead", () => {
+  const choose = (version: string) => chooseTimerSuffix({ clock: "chain" }, () => toBytes(version));
+  expect(() => choose("8")).toThrow(expect.objectContaining({ code: "members.behind" }));
+  expect(choose("9")).toBe("-chain");
 });
 
 test("a timer's options must name the chain's clock", () => {

@@ -19,7 +19,7 @@ const orders = [
 ];
 
 function snapshotAt(number: bigint, text = "the state"): Snapshot {
-  const block = { number, hash: `0x${number}`, timestampMs: 0 };
+  const block = { number, hash: `0x${number}`, timestampMs: Number(number) * 1_000 };
   const view = { beginnings: [], roster: {} };
   return { state: { block, view }, text, textWithoutAnchor: text } as unknown as Snapshot;
 }
@@ -48,7 +48,7 @@ function openEndpoints(snapshots: readonly Snapshot[]) {
     log,
     beginRead: () => onSettled,
   });
-  return async (order: readonly number[]): Promise<bigint> => {
+  const readHeight = async (order: readonly number[]): Promise<bigint> => {
     const reading = views.read();
     for (const position of order) {
       respond[position]?.();
@@ -56,6 +56,7 @@ function openEndpoints(snapshots: readonly Snapshot[]) {
     }
     return (await reading).block.number;
   };
+  return Object.assign(readHeight, { views });
 }
 
 test("a stuck endpoint does not take the view below the quorum's height, whenever it responds", async () => {
@@ -78,4 +79,12 @@ test("the view returns from a height that only one endpoint claims", async () =>
   const readHeight = openEndpoints([snapshotAt(9_999n), snapshotAt(1_000n), snapshotAt(999n)]);
   await readHeight([1, 0, 2]);
   expect(await readHeight([0, 1, 2])).toBe(1_000n);
+});
+
+test("one endpoint can neither advance the chain's time nor hold it back", async () => {
+  for (const order of orders) {
+    const readHeight = openEndpoints([snapshotAt(9_999n), snapshotAt(1_000n), snapshotAt(5n)]);
+    await readHeight(order);
+    expect(readHeight.views.reachedTimeMs(false)).toBe(1_000_000);
+  }
 });

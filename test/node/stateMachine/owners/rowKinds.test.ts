@@ -57,6 +57,7 @@ const rows: (readonly [space: SpaceName, key: string, owner: string, value?: str
   ["system", "lease/checkpoint", "cluster"],
   ["system", "memberFormats", "cluster"],
   ["system", "anchorBudgets", "cluster"],
+  ["system", "attested/hash", "cluster"],
   ["system", "privateGrants/start", "cluster"],
   ["system", "privateLimit/tables/shop", "cluster"],
   ["system", "privateState", "cluster"],
