@@ -229,6 +229,7 @@ test("in a rehearsal, two users of the page see only their own notes, also after
   const recorder = `export NODE_OPTIONS=--import=${shellWord(recordGateway(gatewayRecord))}`;
   const rehearsal = open(take("sh", "npm run rehearse"), project, recorder);
   await rehearsal.waitFor(/enter\.sh/);
+  expect(rehearsal.output()).not.toMatch(/warning|leaves out/);
   const [, url = ""] = await rehearsal.waitFor(pageLine);
   if (browser !== null) users.push(await openPage(browser, url), await openPage(browser, url));
   for (const user of users) await user.signIn("#join");

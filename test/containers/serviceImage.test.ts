@@ -58,7 +58,7 @@ beforeAll(async () => {
   await run("git init --quiet && npm install --save-exact ms@2.1.3");
   await addPackage("scripted", "");
   const routes =
-    'import ms from "ms";\nexport const clock = service("clock", {}).query("GET /minute", {}, () => ms(60_000));\n';
+    'import ms from "ms";\nprocess.getBuiltinModule("fs").readFileSync("page/index.html");\nexport const clock = service("clock", {}).query("GET /minute", {}, () => ms(60_000));\n';
   const seats = `export const rooms = service("rooms", { seats: table(z.object({ guest: z.string() })) })
     .watch("GET /seats", (c) => c.seats)
     .command("PUT /seats/:seat", { body: z.object({ guest: z.string() }) }, (c) => c.seats.set(c.params.seat, c.body));\n`;

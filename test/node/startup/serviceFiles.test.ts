@@ -1,6 +1,7 @@
 import { spawnSync } from "node:child_process";
 import { mkdirSync, readdirSync, realpathSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { temporaryFolder } from "../../support/folders.ts";
 
@@ -170,4 +171,22 @@ test("a node enters the folder of its service's package, and its own paths keep 
     },
     join(cwd, "shop"),
   ]);
+});
+
+test("a node that starts elsewhere loads its service in the service's folder", () => {
+  const [project, cwd] = [temporaryFolder(), temporaryFolder()];
+  const source = `process.exit(process.getBuiltinModule("fs").readFileSync("code.txt", "utf8"));`;
+  const files = { "package.json": "{}", "code.txt": "42", "service.ts": source };
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(project, name), text);
+  const env = {
+    SERVICES: join(project, "service.ts"),
+    CONTRACT_ADDRESS: `0x${"11".repeat(20)}`,
+    RPC_URLS: "http://127.0.0.1:1",
+    PCCS_URL: "http://127.0.0.1:1",
+    ENDPOINT: "http://127.0.0.1:1",
+    PEER_ENDPOINT: "127.0.0.1:1",
+  };
+  const main = fileURLToPath(new URL("../main.ts", loader));
+  const { status, stderr } = spawnSync(process.execPath, [main], { cwd, env, encoding: "utf8" });
+  expect(status, stderr).toBe(42);
 });
