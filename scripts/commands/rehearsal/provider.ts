@@ -198,10 +198,6 @@ async function adaptOptions(
     ),
   ];
   if (unused.length > 0) printError(`The simulated machines do not use your ${unused.join(", ")}.`);
-  if (!("CHAIN_POLL_MS" in options.values))
-    printLine(
-      "A rehearsal's members read the chain every few seconds, so they make far more RPC calls than real ones.",
-    );
   const { account: _, keystore: __, kmsRoot: ___, ...rest } = options;
   const releases = await copyReleases(options);
   const { SITES } = options.values;
@@ -326,6 +322,7 @@ async function keepRehearsal(
     "",
     "The cluster serves. This is a rehearsal, and it runs until Ctrl-C.",
     ...(folder === null ? [] : [`Page: ${page}`]),
+    ...(curls.length === 0 && publicUrl !== undefined ? [`Public URL: ${publicUrl}`] : []),
     ...(curls.length === 0 ? [] : ["Call it from any terminal:", ...curls.slice(-curlCountMax)]),
     "In each other terminal, first run:",
     `  . ${shellWord(script)}`,

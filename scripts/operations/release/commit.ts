@@ -80,7 +80,10 @@ export async function exportCommit(
   const filters = `\0${await plain(["check-attr", "--cached", "-z", "--stdin", "filter"], paths.join("\0"))}`;
   const ignored = await list(own, ...untracked, "--ignored", "--directory");
   return {
-    "ignored by Git": ignored.filter(isMissing),
+    // Git lists a folder too if it has only ignored files.
+    "ignored by Git": ignored.filter(
+      (path, at) => isMissing(path) && !(path.endsWith("/") && ignored[at + 1]?.startsWith(path)),
+    ),
     "a Git submodule": entries.flatMap((entry) => /^160000 .*?\t(.*)/s.exec(entry)?.[1] ?? []),
     "marked export-ignore": paths.filter(isMissing),
     "in Git LFS": paths.filter((path) => filters.includes(`\0${path}\0filter\0lfs\0`)),
