@@ -22,7 +22,7 @@ import { sealedPath } from "./routes/table.ts";
 
 export type InnerResponse = {
   readonly head: Pick<Response, "status" | "headers">;
-  readonly body: AsyncIterable<Uint8Array>;
+  readonly body: AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 };
 
 /** A built-in service's open routes are meant for the client port. The owner can list them in `PUBLIC_ROUTES`. */
@@ -70,11 +70,14 @@ export function createSealedApp(options: AppOptions, { isFresh, getSecrets }: Ch
         signal,
       };
       const visitor = token === undefined ? undefined : await checkSession(token, requester);
+      const texts = new Map<Response, string>();
       const response =
         request.method === "GET" && incoming.url === sessionPath
           ? Response.json(await readSessionStart(options.service, getSecrets))
-          : await app.fetch(request, { incoming, outgoing, visitor });
-      return { head: response, body: readBody(response, signal) };
+          : await app.fetch(request, { incoming, outgoing, visitor, texts });
+      const text = texts.get(response);
+      const body = text === undefined ? readBody(response, signal) : [Buffer.from(text)];
+      return { head: response, body };
     } catch (error) {
       const { status, type, headers, body } = handleError(options.log, sealedPath, error);
       const response = new Response(body, {
