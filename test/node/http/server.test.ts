@@ -15,47 +15,33 @@ import {
   start,
 } from "./wire.ts";
 
-const forms: [name: string, headers: string[], body?: string][] = [
-  ["nothing", []],
-  ["a content length of zero", ["content-length: 0"]],
-  ["an amount", [json], '{"by": 5}'],
-  ["an amount and a key", [json, "idempotency-key: k 1"], '{"by": 5}'],
-  ["an empty key", ["idempotency-key: "]],
-  ["a key that is not ASCII", ["idempotency-key: \u00e9"]],
-  ["a fraction", [json], '{"by": 0.5}'],
-  ["an unknown field", [json], '{"to": 5}'],
-  ["broken JSON", [json], '{"by": 5'],
-  ["another type", ["content-type: text/plain"], "5"],
-  ["no type", [], "{}"],
-  ["the site of a page", ["origin: http://localhost:3000"]],
-  ["a compressed body", [json, "content-encoding: gzip"], "\u001f\u008b"],
-];
+test.each<[name: string, status: number, headers: string[], body?: string]>([
+  ["nothing", 200, []],
+  ["a content length of zero", 200, ["content-length: 0"]],
+  ["an amount", 200, [json], '{"by": 5}'],
+  ["an amount and a key", 200, [json, "idempotency-key: k 1"], '{"by": 5}'],
+  ["an empty key", 400, ["idempotency-key: "]],
+  ["a key that is not ASCII", 400, ["idempotency-key: \u00e9"]],
+  ["a fraction", 400, [json], '{"by": 0.5}'],
+  ["an unknown field", 400, [json], '{"to": 5}'],
+  ["broken JSON", 400, [json], '{"by": 5'],
+  ["another type", 400, ["content-type: text/plain"], "5"],
+  ["no type", 200, [], "{}"],
+  ["the site of a page", 403, ["origin: http://localhost:3000"]],
+  ["a compressed body", 415, [json, "content-encoding: gzip"], "\u001f\u008b"],
+])("an increment with %s gets %i", async (_name, status, headers, body) => {
+  const socket = await (await start()).open();
+  socket.write(increment("/increment", [...headers, "connection: close"], body));
+  const response = await readUntilClosed(socket);
+  expect(response).toContain(`HTTP/1.1 ${status} `);
+  expect(response).toMatch(/^content-length: [1-9]/im);
+});
 
-test.each(forms)(
-  "an increment with %s gets the same response from the fast path and the router",
-  async (_n, headers, body) => {
-    const responses: string[] = [];
-    for (const target of ["/increment", "/increment?forward=true"]) {
-      const { open, asked, counted } = await start();
-      const socket = await open();
-      socket.write(increment(target, [...headers, "x-request-id: a", "connection: close"], body));
-      const [head = "", content = ""] = (await readUntilClosed(socket)).split("\r\n\r\n", 2);
-      const headLines = head.toLowerCase().split("\r\n");
-      const compared = headLines.filter((line) => /^(http|content-|retry|allow)/.test(line)).sort();
-      responses.push([...compared, content, JSON.stringify(asked[0]), counted[0]].join("\n"));
-    }
-    expect(responses[0]).toBe(responses[1]);
-    expect(responses[0]).toMatch(/^content-length: [1-9]/m);
-  },
-);
-
-test("a failed increment gets the same response from the fast path and the router", async () => {
+test("an increment that fails in the node gets 500", async () => {
   const { open } = await start({ command: () => Promise.reject(new Error("a bug")) });
   const socket = await open();
-  for (const target of ["/increment", "/increment?forward=true"]) {
-    socket.write(increment(target));
-    expect(await nextResponse(socket)).toMatch(/^HTTP\/1.1 500 .*"code":"node.failed"/s);
-  }
+  socket.write(increment("/increment"));
+  expect(await nextResponse(socket)).toMatch(/^HTTP\/1.1 500 .*"code":"node.failed"/s);
 });
 
 function failWithBug(): never {
@@ -87,7 +73,7 @@ test.each([
   },
 );
 
-test("one connection carries many requests, for the fast path and the router", async () => {
+test("one connection carries many requests", async () => {
   const { open } = await start();
   const socket = await open();
   for (const target of ["/increment", "/increment?forward=false", "/increment"]) {

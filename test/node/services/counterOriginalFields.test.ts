@@ -116,7 +116,7 @@ test("/status builds the node's status only once", async () => {
   expect(getStatus).toHaveBeenCalledOnce();
 });
 
-test("/increment has the same fields on the fast path, through the router and for a repeated key", async () => {
+test("/increment has the same fields with and without a query, and for a repeated key", async () => {
   const { server } = await start();
   async function increment(query: string, key: string): Promise<unknown> {
     const init = { method: "POST", headers: { "idempotency-key": key } };

@@ -5,7 +5,7 @@ import { clientWork } from "../../runtime/lib/clientWork.ts";
 import type { Steps } from "../../store/steps.ts";
 import { RequestError } from "./problem.ts";
 
-export const bodyBytesMax = 64 * 1024;
+const bodyBytesMax = 64 * 1024;
 
 /** @throws RequestError request.tooLarge, request.malformed, request.contentEncoding */
 export async function readBody(request: Request, bytesMax = bodyBytesMax): Promise<string> {
@@ -85,7 +85,7 @@ async function rejectIfTruncated<Read>(reading: Promise<Read>): Promise<Read> {
  * @param encoding the header Content-Encoding, if there is one
  * @throws RequestError request.contentEncoding; request.malformed if the bytes are not UTF-8
  */
-export function decodeBody(bytes: Uint8Array, encoding: string | null = null): string {
+function decodeBody(bytes: Uint8Array, encoding: string | null = null): string {
   if (encoding !== null && !/^(?:identity)?$/i.test(encoding)) {
     const message = `the body's Content-Encoding: expected none, got ${quoted(encoding)}`;
     throw new RequestError({ code: "request.contentEncoding" }, message);

@@ -31,7 +31,7 @@ const camelCase = /^[a-z][a-z0-9]*[A-Z][a-zA-Z0-9]*$/;
 /** Items converted per step, which takes about 0.2 ms. */
 const itemsPerStep = 10;
 
-export const usesSnakeCase = ({ name }: AnyService): boolean => snakeCaseServices.has(name);
+const usesSnakeCase = ({ name }: AnyService): boolean => snakeCaseServices.has(name);
 
 export function servesEarlierSystems({ alias, declared }: Endpoint): boolean {
   return declared ? usesSnakeCase(declared.definition) : alias !== undefined;

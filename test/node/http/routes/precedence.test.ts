@@ -1,11 +1,9 @@
-/** A request means the same route, whichever way it enters the node. */
-import type { IncomingMessage } from "node:http";
+/** Which route a request means. */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { AnyService } from "../../../../node/src/framework/anyService.ts";
 import { service, z } from "../../../../node/src/framework/service.ts";
 import { createApp } from "../../../../node/src/http/app.ts";
-import { collectHotCalls, findHotCall } from "../../../../node/src/http/hotPath.ts";
 import {
   loadBuiltIn,
   noExternalSystems,
@@ -47,15 +45,12 @@ async function findChosenRoute(
     : JSON.parse((request as { command: string }).command)[1];
 }
 
-test("the router and the fast path choose the same route, whatever the order of declaration", async () => {
+test("the router chooses the same route, whatever the order of declaration", async () => {
   const sent = fc.array(literals, { minLength: 1, maxLength: 3 }).map(toPath);
   const property = fc.property(paths, sent, async (declared, path) => {
     const services = [serviceWithRoutes(declared)];
     const chosen = await findChosenRoute(services, `${path}?`);
     expect(await findChosenRoute([serviceWithRoutes(declared.toReversed())], path)).toBe(chosen);
-    const request = { method: "POST", url: path, headers: { host: "a" } } as IncomingMessage;
-    const hot = findHotCall(collectHotCalls(services), request);
-    if (hot !== undefined) expect(chosen).toBe(hot.call.route);
   });
   await fc.assert(property, { numRuns: 200 });
 });

@@ -1,10 +1,6 @@
-import { once } from "node:events";
-import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test, vi } from "vitest";
 import { service, table, z } from "../../../../node/src/framework/service.ts";
 import { createApp } from "../../../../node/src/http/app.ts";
-import { handleHotCall } from "../../../../node/src/http/hotPath.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { failing, fixture } from "../fixture.ts";
 
@@ -60,18 +56,6 @@ test.each(requests)(
     });
   },
 );
-
-test("a command that bypasses the router withholds its exception too", async () => {
-  const { options } = createMember(true);
-  const declared = { definition: shop, call: shop.calls[0] ?? expect.fail() };
-  const server = createServer((...args) => handleHotCall(options, declared, ...args));
-  onTestFinished(() => void server.close().closeAllConnections());
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  const { port } = server.address() as AddressInfo;
-  const response = await fetch(`http://127.0.0.1:${port}/orders`, { method: "POST" });
-  expect(response.status).toBe(500);
-  expect(await response.text()).not.toContain(secret);
-});
 
 test("an alias of a command withholds what the leader has reported", async () => {
   const { options } = createMember(true);

@@ -56,7 +56,7 @@ function expectProblem({ status, body }: Response, code: string, detail: string)
   expect(body).toMatchObject({ status, code, detail: expect.stringContaining(detail) });
 }
 
-test("a command waits for an anchor on the fast path, in the router, for a member's code and for the client", async () => {
+test("a command waits for an anchor with and without parameters, for a member's code and for the client", async () => {
   const { contract, leader, follower, stopChain, countDeeds } = await startCluster(3);
   const mine = stopChain();
   const client = createClient({ members: [follower.config.endpoint], timeoutMs: 600_000 });
