@@ -25,7 +25,13 @@ import type { ReadRoster, RosterOptions } from "./roster.ts";
 import { takeStreamSlot } from "./streamSlots.ts";
 import { runUntilAborted } from "./timeout.ts";
 
-type Key = { readonly wallet: string; readonly config: KeyConfig; readonly ticket: string };
+type Key = {
+  readonly wallet: string;
+  readonly config: KeyConfig;
+  readonly ticket: string;
+  /** The signed text and its signature, from which `wallet` was recovered. */
+  readonly statement: string;
+};
 
 const keyTimeoutMs = 5_000;
 /** After a failure the contract is read sooner, because the members may have been replaced. */
@@ -63,7 +69,8 @@ export function createSealedSender(
    */
   async function findKey(url: string, isRead: boolean, signal: AbortSignal): Promise<Key> {
     await runUntilAborted(signal, () => requireListed(url));
-    const key = (isRead ? keys.get(url) : undefined) ?? (await fetchKey(options, url, signal));
+    const known = keys.get(url);
+    const key = (isRead ? known : undefined) ?? (await fetchKey(options, url, signal, known));
     await requireListed(url, key.wallet);
     keys.set(url, key);
     return key;
@@ -116,7 +123,12 @@ export function createSealedSender(
 }
 
 /** @returns the key, and the wallet that has signed it */
-async function fetchKey(options: RosterOptions, url: string, outer: AbortSignal): Promise<Key> {
+async function fetchKey(
+  options: RosterOptions,
+  url: string,
+  outer: AbortSignal,
+  known?: Key,
+): Promise<Key> {
   const signal = AbortSignal.any([outer, AbortSignal.timeout(keyTimeoutMs)]);
   const response = await fetch(`${url}/sealed`, { ...outerInit, signal });
   // A page shows this error, so it must not have the gateway's words.
@@ -125,7 +137,7 @@ async function fetchKey(options: RosterOptions, url: string, outer: AbortSignal)
       `expected a key, got the status ${response.status}${hints[response.status] ?? ""}`,
     );
   try {
-    return readOffer(options, (await response.json()) as SealedOffer);
+    return readOffer(options, (await response.json()) as SealedOffer, known);
   } catch {
     signal.throwIfAborted();
     throw new Error("expected a signed key");
@@ -135,9 +147,13 @@ async function fetchKey(options: RosterOptions, url: string, outer: AbortSignal)
 function readOffer(
   options: RosterOptions,
   { member, config, signature, ticket }: SealedOffer,
+  known?: Key,
 ): Key {
   const contract = options.contract.toLowerCase();
   const text = keyStatementText({ chainId: options.chainId, contract, member, config });
+  const statement = JSON.stringify([text, signature]);
+  // Recovering the wallet takes longer than all else in a write.
+  if (known?.statement === statement) return { ...known, ticket: encodeURIComponent(ticket) };
   const wallet = Secp256k1.recoverAddress({
     payload: PersonalMessage.getSignPayload(Hex.fromString(memberWord(sealedKeyPurpose, text))),
     signature: Signature.fromHex(signature as Hex.Hex),
@@ -146,6 +162,7 @@ function readOffer(
     wallet: wallet.toLowerCase(),
     config: readKeyConfig(Hex.toBytes(`0x${config}`)),
     ticket: encodeURIComponent(ticket),
+    statement,
   };
 }
 
