@@ -237,8 +237,8 @@ function* readStreamedParts(reader: Reader, description: string): Generator<Uint
 }
 
 function expectPadding(reader: Reader): void {
-  if (reader.remainingBytes().some((byte) => byte !== 0))
-    throw malformed("nothing but zeros at the end");
+  for (const byte of reader.remainingBytes())
+    if (byte !== 0) throw malformed("nothing but zeros at the end");
 }
 
 function readFields(reader: Reader): Fields {

@@ -1,7 +1,7 @@
 /**
  * Checks who has signed a page's session. Whether the session is over is decided with each call, in framework/signIns.ts.
  *
- * Anyone can send new signatures, and each takes milliseconds. So they are checked one at a time, in a short queue of
+ * Anyone can send new signatures, and each can take milliseconds. So they are checked one at a time, in a short queue of
  * their own. A session that this member has accepted before does not wait there.
  */
 import { createHmac, hash, timingSafeEqual } from "node:crypto";
