@@ -82,7 +82,8 @@ export async function plantInServices(user: Caller, visitors: readonly Caller[])
     { text: markers.row },
     { ...headers, "idempotency-key": markers.idempotencyKey },
   );
-  await send(`PUT /prices/${markers.provableRowId}`, { text: markers.provableRow });
+  for (const id of [markers.provableRowId, "1"])
+    await send(`PUT /prices/${id}`, { text: markers.provableRow });
   await send(`PUT /bids/${markers.privateRowId}`, { text: markers.privateRow });
   await send(`PUT /offers/${markers.indexedRowId}`, { text: markers.indexedValue });
   await send("PUT /offers/last", { text: "zz" });
