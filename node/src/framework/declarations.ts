@@ -130,9 +130,9 @@ export type Asking<Params, Query> = {
   refuse(status: number, code: string, details?: Readonly<Record<string, unknown>>): never;
 };
 
-/** A `signedIn` route always has a caller. */
+/** A `signedIn` route always has a caller: the user's address, in lower case. */
 export type SignedInCaller<SignedIn extends boolean> = [SignedIn] extends [true]
-  ? { readonly caller: string }
+  ? { readonly caller: `0x${string}` }
   : unknown;
 
 /** The cluster that runs this service, as the leader reads it from the contract. */

@@ -14,7 +14,7 @@ const refused = { status: 401, body: { code: "session.invalid" } };
 function declareNotes(isPrivate: boolean, name = "notes") {
   return service(name, { notes: table(z.number(), { private: isPrivate }) })
     .command(`POST /${name}`, signedIn, (c) => {
-      expectTypeOf(c.caller).toEqualTypeOf<string>();
+      expectTypeOf(c.caller).toEqualTypeOf<`0x${string}`>();
       c.notes.under(c.caller).set("last", c.index);
       return { caller: c.caller, index: c.index };
     })
