@@ -1,6 +1,6 @@
 # Runs the services of one file on all nodes. compose.yaml adds this when SERVICES is set:
 #
-#   SERVICES=auction.ts docker compose up
+#   SERVICES=toggles.ts docker compose up
 #
 # The path is relative to the project's root folder. See docs/services.md.
 

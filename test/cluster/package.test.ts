@@ -160,13 +160,7 @@ test(
 
 test("the package has the examples of private state", async () => {
   const examples = join(folder, "node_modules/dstack-cluster/scripts/examples/privateState");
-  expect((await readdir(examples)).toSorted()).toEqual([
-    "auction.ts",
-    "bid.js",
-    "bot.py",
-    "vault",
-    "vault.ts",
-  ]);
+  expect((await readdir(examples)).toSorted()).toEqual(["bot.py", "vault", "vault.ts"]);
 });
 
 /** A user's environment with this Node.js, and without the other programs of the clone. */

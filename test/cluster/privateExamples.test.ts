@@ -9,7 +9,6 @@ import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
 import { shellWord } from "../../scripts/lib/shellWord.ts";
 import { program } from "../support/commandLine.ts";
 import { sharedFolder } from "../support/folders.ts";
-import { patienceMs } from "../support/patience.ts";
 import { freePort } from "../support/processes.ts";
 import { findPython } from "../support/python.ts";
 
@@ -20,7 +19,6 @@ const folder = sharedFolder();
 const basePort = await findBasePort(3);
 const proxyPort = await freePort();
 const proxy = `127.0.0.1:${proxyPort}`;
-const lotMs = 60_000;
 const options = {
   cwd: folder,
   env: {
@@ -53,17 +51,18 @@ test("both examples keep root out, and survive a new password, a killed leader a
   const hash = await waitForHash(bots);
   await expect.poll(() => run(`curl -sf http://${proxy}/health`)).toBeTypeOf("string");
 
-  const [ada] = /0x[0-9a-f]{40}/.exec(await run(findBlock("bid.js"))) ?? [];
-  // The vase may close before the backup. This lot is still open after the restore.
-  await run(findBlock("bid.js").replaceAll("vase", "lamp").replace(": 60}", ": 3600}"));
+  await run(findBlock("swordfish"));
   const log = await run(`curl -sf http://${proxy}/log?limit=1000`);
-  expect(log).toContain("auction/lots/lamp");
-  expect(log).not.toContain(ada);
+  expect(log).toContain("private/writes");
+  expect(log).not.toMatch(/door|swordfish/);
 
   const [enable = "", ...reads] = findBlock("auth enable").trim().split("\n");
   await run(enable);
   const [, appId] = /as the workload (\w+)/.exec(bots[0]?.read() ?? "") ?? [];
-  expect(reads).toEqual([expect.stringContaining("/bids/"), expect.stringContaining(`${appId}/`)]);
+  expect(reads).toEqual([
+    expect.stringContaining("/vaults/"),
+    expect.stringContaining(`${appId}/`),
+  ]);
   for (const read of reads) await expect(run(read)).rejects.toThrow("permission denied");
   const overwrite = `${reads[1]?.replace(" get ", " put ")} forged`;
   await expect(run(overwrite)).rejects.toThrow("permission denied");
@@ -84,11 +83,7 @@ test("both examples keep root out, and survive a new password, a killed leader a
   expect(await waitForHash([restored])).toBe(hash);
   await expect.poll(restored.read).toContain("signed report");
   expect(parseReports(restored.read())[0]).toBeGreaterThan(Math.max(...listReports()));
-  const readResult = async () => JSON.parse(await run(blocks.at(-1) ?? "")).result;
-  await expect
-    .poll(readResult, { timeout: lotMs + patienceMs, interval: 500 })
-    .toEqual({ winner: ada, price: 750 });
-  await expect(run("node bid.js ada.key lamp 1")).rejects.toThrow("bid.exists");
+  expect(await run(findBlock("guesses"))).toBe('{"secret":"swordfish"}');
   for (const read of reads) {
     await expect(run(read.replace(":first", ":second"))).rejects.toThrow("permission denied");
   }
@@ -156,7 +151,6 @@ function adapt(commands: string): string {
     .replaceAll("--detach", `--detach --base-port ${basePort}`)
     .replaceAll("--root dev", `--root dev --port ${proxyPort}`)
     .replaceAll("127.0.0.1:2379", proxy)
-    .replaceAll(/^node bid\.js .*/gm, `$& http://${proxy}`)
     .replaceAll("python3", python);
 }
 

@@ -18,11 +18,13 @@ type Artefact = {
 
 const standIns = ["DevelopmentKms", "DevelopmentApp"];
 const standInSources = standIns.map((name) => `contracts/test/support/${name}.sol`);
+const example = "scripts/examples/auction/Escrow";
 
 function main(): void {
   const { values } = parseArgs({ options: { check: { type: "boolean", default: false } } });
   // Skips the Solidity tests: after a contract changes, they may not compile until they are updated.
-  execFileSync(foundryProgram("forge"), ["build", "contracts/src", ...standInSources], {
+  const sources = ["contracts/src", ...standInSources, `${example}.sol`];
+  execFileSync(foundryProgram("forge"), ["build", ...sources], {
     cwd: root,
     stdio: ["ignore", "ignore", "inherit"],
   });
@@ -85,7 +87,14 @@ function generateModules(): readonly (readonly [path: string, text: string])[] {
     ),
     ...standIns.map(generateCommandLineModule),
     ...["CanteenFront", "LamdaRegistry", "TimelockController"].map(generateCommandLineModule),
+    generateExampleArtefact(),
   ];
+}
+
+/** Has the shape of Foundry's artefact, so that users can replace it by their own. */
+function generateExampleArtefact(): readonly [path: string, text: string] {
+  const { object } = readArtefact("Escrow").bytecode;
+  return [`${example}.json`, `${JSON.stringify({ bytecode: { object } }, null, 2)}\n`];
 }
 
 /** Nodes never call these contracts, so their ABIs stay with the command line. */

@@ -68,6 +68,6 @@ test.each([
 test("a page is found beside its service, and only there", () => {
   expect(findPageFolder(join(project, "service.ts"))).toBe(folder);
   expect(findPageFolder("scripts/examples/privateState/vault.ts")).toMatch(/privateState\/vault$/);
-  expect(findPageFolder("scripts/examples/privateState/auction.ts")).toBeNull();
+  expect(findPageFolder("scripts/examples/sqlite/tickets.ts")).toBeNull();
   expect(findPageFolder("")).toBeNull();
 });
