@@ -57,7 +57,7 @@ export async function followContract(followed: Followed, at: MemberContext): Pro
   }
 }
 
-/** @returns why the service gets no events; null if it does */
+/** @returns why the service gets no events; null if nothing is wrong */
 export async function pollContract(
   followed: Followed,
   at: MemberContext,
@@ -65,7 +65,8 @@ export async function pollContract(
 ): Promise<string | null> {
   const { name, events, reports } = followed;
   if (at.clusterVersion() < guardedVersion) return "it waits until all members are upgraded";
-  if (at.awaitsRestore()) return "it waits for a restore, or for ALLOW_RESTORE=off";
+  // A standby cluster must stay empty, and must not act on the events that the original has handled.
+  if (at.awaitsRestore()) return null;
   const progress = at.read((tables) => readProgress(followed, tables, at.chain.chainId));
   if (progress === null) {
     if (!followed.hasBytecode)

@@ -149,10 +149,16 @@ test("a contract that gets no events says why", async () => {
   expect(await poll(0)).toContain("is not a contract on chain 31337");
   const elsewhere = { ...at(0), chain: { ...at(0).chain, chainId: 1 } };
   expect(await pollContract(followed, elsewhere)).toContain("no address for it on chain 1");
-  expect(await pollContract(followed, { ...at(0), awaitsRestore: () => true })).toContain(
-    "restore",
-  );
   expect(await pollContract(followed, { ...at(0), clusterVersion: () => 8 })).toContain("upgraded");
+});
+
+test("a cluster that waits for a restore handles no event", async () => {
+  const chain = plainChain();
+  const { followed, at, heard } = release(chain);
+  chain.mine([1]);
+  for (const member of [0, 1, 2])
+    expect(await pollContract(followed, { ...at(member), awaitsRestore: () => true })).toBeNull();
+  expect(heard()).toEqual([]);
 });
 
 test("a contract that replaces onEvents goes on after the last event that was handled", async () => {
