@@ -156,6 +156,8 @@ describe("the core of the node knows no service", () => {
   test("only the start-up code imports from the services folder, and only the list of services", () => {
     const imported = listImports(node)
       .filter(({ from, to }) => isCore(from) && findModule(node, to) === "services")
+      // No node loads it. It simulates the chain for the library that users' services import.
+      .filter(({ from }) => from !== `${node}/testing/contracts.ts`)
       .map(({ from, to }) => `${findModule(node, from)} -> ${to}`);
     expect(new Set(imported)).toEqual(new Set([`startup -> ${node}/services/load.ts`]));
   });
