@@ -21,7 +21,7 @@ test("a service deploys its token, and gets each transfer once although its lead
   const leader = await leaderPosition(cluster);
   const url = cluster.nodes.find((_, position) => position !== leader)?.url;
   // While the cluster is empty, it waits for a restore.
-  expect(await getJson(`${url}/token`)).toBeNull();
+  await expect.poll(() => getJson(`${url}/token`), patience).toBeNull();
   await expect
     .poll(async () => (await fetch(`${url}/increment`, { method: "POST" })).status, patience)
     .toBe(200);
