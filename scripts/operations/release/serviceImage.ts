@@ -3,9 +3,9 @@
  * name this program by its path in the package, so it cannot move.
  *
  * `core` keeps only the node without the optional services, and the library for contracts if the service imports it.
- * Packages stay only if that node or the service depends on
- * them. At the end the service is loaded, so an image in which it could not start is not made. Neither is one with
- * declarations that make members disagree, of which a deployed member only warns.
+ * Packages stay only if that node or the service depends on them. At the end the service is loaded, so an image in which
+ * it could not start is not made. Neither is one with declarations that make members disagree, of which a deployed member
+ * only warns.
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, renameSync, rmSync } from "node:fs";
