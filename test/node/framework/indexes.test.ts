@@ -188,6 +188,12 @@ describe("a cursor", () => {
     expect(query.cursor).toBeNull();
   });
 
+  test("of version 1 goes on after its row", () => {
+    const cursor =
+      "3M0fbR5Cskrwh2w11JMNeByGo2iIilQuBN_ls3cxNxUvguNMcnyYpn89L5ob_S4pKKkv5zysAzextXQvtOHD8TiLyrO1fF_xpGgzIlFzvNsOiZv6qR707N0-eHA";
+    expect(createHouse().listIds("GET /ids", { cursor })).toBe("cde");
+  });
+
   test("cannot lead out of the range", () => {
     const { read, listIds } = createHouse();
     const { next: cursor } = read("GET /lots", { limit: 1 }).body;
