@@ -140,7 +140,8 @@ function replaceEntries(built: Built, key: Bytes, entries: readonly IndexEntry[]
   for (const former of find(built.rows, key)?.entries ?? []) remove(built.entries, former.key);
   for (const entry of entries ?? []) insert(built.entries, entry);
   if (entries === null || entries.length === 0) remove(built.rows, key);
-  else insert(built.rows, { key, entries });
+  // A list that was built item by item has spare room, which would take as much memory as the rest.
+  else insert(built.rows, { key, entries: entries.slice() });
   if (entries === null) built.unreadableKeys.add(key);
   else built.unreadableKeys.delete(key);
   built.changedKeys.delete(key);
