@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity 0.8.39;
 
-import {Test, stdError} from "forge-std/Test.sol";
+import {TestBase} from "forge-std/Base.sol";
+import {StdAssertions} from "forge-std/StdAssertions.sol";
+import {stdError} from "forge-std/StdError.sol";
 import {Escrow} from "../../scripts/examples/auction/Escrow.sol";
 
 /// @dev The example's contract. `test/cluster/auction.test.ts` gives `settle` real proofs.
-contract EscrowTest is Test {
+contract EscrowTest is TestBase, StdAssertions {
     Escrow internal escrow = new Escrow(address(0));
-    address internal ada = makeAddr("ada");
-    address internal bob = makeAddr("bob");
-    address internal seller = makeAddr("seller");
+    address internal ada = vm.addr(1);
+    address internal bob = vm.addr(2);
+    address internal seller = vm.addr(3);
 
     function setUp() public {
         _deposit(ada, 10 ether);
@@ -46,14 +48,15 @@ contract EscrowTest is Test {
     }
 
     function test_ADepositIsReclaimedOnceAndOnlyAfterItsLock() public {
-        skip(1 days);
+        vm.warp(1 days);
         _deposit(ada, 1 ether);
         uint256 until = escrow.lockedUntil(ada);
-        skip(30 days);
+        assertEq(until, 31 days);
+        vm.warp(until);
         vm.startPrank(ada);
         vm.expectRevert(abi.encodeWithSelector(Escrow.Locked.selector, until));
         escrow.reclaim();
-        skip(1);
+        vm.warp(until + 1);
         vm.expectEmit();
         emit Escrow.Changed(ada, -11 ether, until);
         escrow.reclaim();
@@ -62,7 +65,8 @@ contract EscrowTest is Test {
     }
 
     function _deposit(address owner, uint256 amount) private {
-        hoax(owner, owner, amount);
+        vm.deal(owner, amount);
+        vm.prank(owner, owner);
         (bool isTaken,) = address(escrow).call{value: amount}("");
         assertTrue(isTaken);
     }
