@@ -10,8 +10,9 @@ export type Plan = {
 
 /** An account may save up its calls for this long, and use them at once. */
 const burstSeconds = 10;
-/** A provider holds no keys, and nobody can steer its chain. */
-const developmentMethods = /^(anvil_|evm_|hardhat_|personal_|eth_(accounts|sendTransaction|sign))/;
+/** A provider holds no keys, and nobody can steer its chain. But a service that deploys a contract must be able to fund its wallet. */
+const developmentMethods =
+  /^(anvil_(?!setBalance$)|evm_|hardhat_|personal_|eth_(accounts|sendTransaction|sign))/;
 
 /** Imitates a healthy provider, which refuses the calls that go beyond an account's plan. */
 export function withinPlan(plan: Plan, readHead: () => Promise<number>): Gate {
