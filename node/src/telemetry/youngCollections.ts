@@ -8,7 +8,7 @@
  */
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { repeat } from "../lib/ticker.ts";
+import { type Repeat, repeat } from "../lib/ticker.ts";
 
 const growthBytesMax = 12 * 2 ** 20;
 /**
@@ -25,6 +25,7 @@ export type YoungCollectionOptions = {
 
 export function collectYoungBuffers(
   { readExternalBytes, collectYoung }: YoungCollectionOptions = connectToV8(),
+  repeatCheck: Repeat = repeat,
 ): void {
   /**
    * The lowest external memory since the last collection. A collection frees its buffers only a moment after it has
@@ -45,7 +46,7 @@ export function collectYoungBuffers(
     if (busyChecksLeft > 0) setTimeout(check, checkMs.busy).unref();
   }
 
-  repeat(checkMs.idle, () => {
+  repeatCheck(checkMs.idle, () => {
     if (busyChecksLeft === 0) check();
   });
 }

@@ -4,7 +4,7 @@ import { encodeIndexValue } from "../../../node/src/framework/indexKeys.ts";
 import { seed } from "../../support/seed.ts";
 import { compareValues, indexValue } from "./indexValues.ts";
 
-test("the keys of several values sort like the values", () => {
+test("the keys of several values sort like the values", async () => {
   const pair = fc.tuple(indexValue, indexValue);
   const property = fc.property(pair, pair, (left, right) => {
     const [first = "", second = ""] = [left, right].map((each) =>
@@ -12,7 +12,7 @@ test("the keys of several values sort like the values", () => {
     );
     expect(Number(first > second) - Number(first < second)).toBe(compareValues(left, right));
   });
-  fc.assert(property, { seed, numRuns: 1_000 });
+  await fc.assert(property, { seed, numRuns: 1_000 });
 });
 
 test("long texts have short keys, which are equal only for equal texts", () => {

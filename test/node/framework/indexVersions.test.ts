@@ -164,7 +164,7 @@ function compareWithScan(cluster: MixedMembers, member: number, drawn: Check): v
   }
 }
 
-test("each index equals a scan, across upgrades, going back, lost entries, root's writes and restores", () => {
+test("each index equals a scan, across upgrades, going back, lost entries, root's writes and restores", async () => {
   const property = fc.property(fc.array(drawnStep, { minLength: 40, maxLength: 50 }), (steps) => {
     let cluster = createMixedMembers(sorted);
     let versions = open;
@@ -188,7 +188,7 @@ test("each index equals a scan, across upgrades, going back, lost entries, root'
         compareWithScan(cluster, each, drawn);
     }
   });
-  fc.assert(property, { seed, numRuns: 6 });
+  await fc.assert(property, { seed, numRuns: 6 });
 });
 
 test("a large table's new index refuses with 503 until it is built, even if a command catches that", () => {

@@ -31,4 +31,4 @@ sell.onclick = () => show(call("POST /lots", { body: offer() }));
 bid.onclick = () => show(call("PUT /me/bids/:id", { params: { id: lots.value }, body: amount() }));
 prove.onclick = () => show(call("GET /sales/:id", { params: { id: lots.value } }));
 refresh.onclick = list.onchange = () => show();
-show();
+void show();

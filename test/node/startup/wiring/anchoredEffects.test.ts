@@ -53,7 +53,7 @@ function waitForWarning({ lines }: TestNode, reason: string) {
   return until(() => expect(JSON.stringify(lines)).toContain(reason));
 }
 
-test("an effect waits for the anchor of its command, and needs no other", async () => {
+test("12.14 an effect waits for the anchor of its command, and needs no other", async () => {
   const { contract, follower, read, offer, waitFor, stopChain } = await startCluster(3);
   const mine = stopChain();
   const call = follower.request("POST /draws/a");
@@ -73,7 +73,7 @@ test("an effect waits for the anchor of its command, and needs no other", async 
   await waitFor("b", { isFinished: true });
 });
 
-test("a transaction is not sent before an anchor covers its nonce", async () => {
+test("12.14 a transaction is not sent before an anchor covers its nonce", async () => {
   const { contract, time, transactions, leader, offer, waitFor } = await startCluster(1);
   await offer("a", 2_000);
   await leader.request("POST /lots/a/bids", 5);
