@@ -40,7 +40,7 @@ export async function followContract(followed: Followed, at: MemberContext): Pro
   const everyMs = pollMs[isDevelopment ? "development" : confirmations ? "confirmed" : "final"];
   const pollState = createPollState();
   const readKey = () => at.read((tables) => readProgress(followed, tables, at.chain.chainId)?.key);
-  let needsFunds = isDevelopment;
+  let needsFunds = followed.hasBytecode || isDevelopment;
   for (let failures = 0; ;) {
     const [key, dueMs] = [readKey(), performance.now() + everyMs];
     try {
@@ -126,7 +126,7 @@ async function readWallet({ secret }: MemberContext): Promise<string> {
   return signerAddress(`0x${await secret("wallet")}`);
 }
 
-/** On a chain that refuses this, the wallet is funded by hand, as in production. */
+/** A rehearsal's chain has a real chain's id, so this is tried there too. A real chain refuses it, and the operator funds the wallet. */
 async function fundWallet(at: MemberContext): Promise<void> {
   const wallet = await readWallet(at);
   if ((await at.rpc("eth_getBalance", [wallet, "latest"])) !== "0x0") return;
