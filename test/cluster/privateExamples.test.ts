@@ -53,7 +53,7 @@ test("both examples keep root out, and survive a new password, a killed leader a
 
   await run(findBlock("swordfish"));
   const log = await run(`curl -sf http://${proxy}/log?limit=1000`);
-  expect(log).toContain("private/writes");
+  expect(log).toContain('"put":"private/');
   expect(log).not.toMatch(/door|swordfish/);
 
   const [enable = "", ...reads] = findBlock("auth enable").trim().split("\n");
