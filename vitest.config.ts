@@ -94,7 +94,7 @@ Object.assign(process.env, { DSTACK_CLUSTER_PROGRESS: "off" });
 
 /** Each takes well over a minute, much of it waiting. If one began last, the other workers would idle meanwhile. */
 const longFiles =
-  /\/(atMostOnce|attacks|chaos|compose|console|earlierSystems|explorer|fault|fixes|members|package|postgres|privateExamples|projects|registry|rollingUpdate|rules|seeds)\.test\.ts$/;
+  /\/(atMostOnce|attacks|auction|chaos|compose|console|earlierSystems|explorer|fault|fixes|members|package|postgres|privateExamples|projects|registry|rollingUpdate|rules|seeds)\.test\.ts$/;
 const longestFile = /\/(guides?|containers\/upgrade)\.test\.ts$/;
 
 /** The container tests that run one at a time, after the others. */
