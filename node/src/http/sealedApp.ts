@@ -12,7 +12,6 @@ import { ticketField } from "../sealed/keyStatement.ts";
 import { sessionPath } from "../sealed/session.ts";
 import { createApp, handleError } from "./app.ts";
 import { createSessionCheck, type GetSecrets, readSessionStart } from "./auth/sessions.ts";
-import { getClientNetwork } from "./clientAddress.ts";
 import { refuseAnchored } from "./etcd/anchored/header.ts";
 import { RequestError } from "./message/problem.ts";
 import { assignRequestId } from "./message/requestId.ts";
@@ -64,12 +63,7 @@ export function createSealedApp(options: AppOptions, { isFresh, getSecrets }: Ch
         throw new CallError({ code: "node.unavailable", reason }, reason);
       }
       const token = incoming.headers.authorization;
-      const requester = {
-        address: getClientNetwork(incoming),
-        name: `${socket.remotePort}`,
-        signal,
-      };
-      const visitor = token === undefined ? undefined : await checkSession(token, requester);
+      const visitor = token === undefined ? undefined : await checkSession(token);
       const texts = new Map<Response, string>();
       const response =
         request.method === "GET" && incoming.url === sessionPath

@@ -1,8 +1,8 @@
 /**
  * Checks who has signed a page's session. Whether the session is over is decided with each call, in framework/signIns.ts.
  *
- * Anyone can send new signatures, and each can take milliseconds. So they are checked one at a time, in a short queue of
- * their own. A session that this member has accepted before does not wait there.
+ * Anyone can send new signatures. Each costs less than the seal around it, so the queue of sealed calls paces them too. A
+ * second queue would refuse calls that are already decrypted, and after a failover their repetitions would crowd out the rest.
  */
 import { createHmac, hash, timingSafeEqual } from "node:crypto";
 import { utf8ToBytes } from "@noble/hashes/utils.js";
@@ -23,16 +23,13 @@ import {
 import { readIndexOffset } from "../../stateMachine/backup/progress.ts";
 import { readClusterVersion, secrecyVersion } from "../../stateMachine/clusterVersion.ts";
 import type { Visitor } from "../../stateMachine/request.ts";
-import { createFairQueue, type Requester } from "../load/fairQueue.ts";
 import { RequestError } from "../message/problem.ts";
-
-const waitingMax = 128;
 
 export type GetSecrets = () => Pick<EffectContext, "secret" | "formerSecrets">;
 const secretName = "sessions";
 
-/** Rejects with RequestError session.invalid; CallError overloaded, node.unavailable */
-export type CheckSession = (token: string, requester: Requester) => Promise<Visitor>;
+/** Rejects with RequestError session.invalid; CallError node.unavailable */
+export type CheckSession = (token: string) => Promise<Visitor>;
 
 /** @param generationSize a session is remembered until one or two times this many others have come after its last use */
 export function createSessionCheck(
@@ -41,11 +38,10 @@ export function createSessionCheck(
   sites: readonly string[],
   generationSize = 50_000,
 ): CheckSession {
-  const queue = createFairQueue(waitingMax, "sessions");
   let recent = new Set<string>();
   let older = new Set<string>();
 
-  return async (token, requester) => {
+  return async (token) => {
     await requireReadyForSessions(service);
     const session = decodeSession(token) ?? refuse("expected a session from signIn");
     const { site, address, index, issuedMs } = session;
@@ -53,7 +49,7 @@ export function createSessionCheck(
     const id = hash("sha256", token, "base64url");
     if (!recent.has(id) && !older.has(id)) {
       await requireStamp(getSecrets, session);
-      await queue(requester, () => clientWork.runLater(() => requireSigned(service, session)));
+      await clientWork.run(() => requireSigned(service, session));
     }
     if (recent.add(id).size >= generationSize) [older, recent] = [recent, new Set()];
     return { address, index, endsMs: issuedMs + sessionMs };

@@ -18,7 +18,6 @@ export const loadLimits = {
     remedy: "set RATE_LIMIT, or add members",
   },
   sealedCalls: { cause: "too many sealed calls wait to be decrypted", remedy: "add members" },
-  sessions: { cause: "too many new sessions wait to be checked", remedy: "add members" },
   anchoredCalls: {
     cause: "too many calls wait for an anchor",
     remedy: "let clients send fewer at a time",

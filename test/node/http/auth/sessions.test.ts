@@ -22,7 +22,6 @@ const start = {
 };
 const getSecrets = () => ({ secret: async () => "new", formerSecrets: async () => ["old"] });
 const [alice, bob] = [createVisitor("alice"), createVisitor("bob")];
-const requester = { address: "", name: "", signal: { aborted: false } };
 const invalid = { fault: { code: "session.invalid" } };
 const unavailable = { fault: { code: "node.unavailable" } };
 
@@ -42,7 +41,7 @@ async function createMember({ isUpgraded = true, confirmed = true, generationSiz
   const check = createSessionCheck(service, getSecrets, [site], generationSize);
   return {
     service,
-    check: (token: string, address = "") => check(token, { ...requester, address }),
+    check,
     countSignatures: () => readStatus.mock.calls.length,
   };
 }
@@ -132,21 +131,17 @@ test("new addresses push out only the sessions that are not in use", async () =>
   expect(countSignatures()).toBe(13);
 });
 
-test("a flood of false signatures is checked one a turn, and delays no known session and no other address", async () => {
-  const { check, countSignatures } = await createMember();
-  const [known, fresh] = [
-    await alice.signSession(chain, start),
-    await bob.signSession(chain, start),
-  ];
-  await check(known);
-  const forged = known.replace(alice.address, bob.address);
-  const flood = Array.from({ length: 1_000 }, () => check(forged).catch(({ fault }) => fault.code));
-  await check(known);
-  await check(fresh, "another network");
-  expect(countSignatures()).toBeLessThanOrEqual(5);
-  const before = countSignatures();
-  await new Promise(setImmediate);
-  expect(countSignatures() - before).toBeLessThanOrEqual(2);
-  const { overloaded = [] } = Object.groupBy(await Promise.all(flood), String);
-  expect(overloaded.length).toBeGreaterThan(850);
+test("a burst of new sessions is accepted whole, also among false signatures", async () => {
+  const { check } = await createMember();
+  const token = await alice.signSession(chain, start);
+  const forged = token.replace(alice.address, bob.address);
+  const burst = Array.from({ length: 300 }, (_, index) =>
+    check(index % 2 === 0 ? token : forged).then(
+      ({ address }) => address,
+      ({ fault }) => fault.code,
+    ),
+  );
+  const outcomes = Object.groupBy(await Promise.all(burst), String);
+  expect(outcomes[alice.address]).toHaveLength(150);
+  expect(outcomes["session.invalid"]).toHaveLength(150);
 });
