@@ -2,12 +2,12 @@
 import type { Lookup } from "../stateMachine/etcd/rights.ts";
 import {
   hasRows,
-  isBlocking,
   type Layout,
   listRelocations,
   type Relocation,
   toPublicKey,
 } from "../stateMachine/owners/layout.ts";
+import { isBlocking } from "../stateMachine/owners/protection.ts";
 import { decodeProtection, protectionKey } from "../stateMachine/owners/protectionRecord.ts";
 import type { Bytes } from "../store/bytes.ts";
 import type { Store } from "../store/store.ts";
@@ -22,6 +22,7 @@ import {
 } from "./declaredFields.ts";
 import type { Duty } from "./duties.ts";
 import { listSchemas } from "./formats.ts";
+import { hasPrivateFields } from "./privateTables.ts";
 import { TemporaryRefusal } from "./refusal.ts";
 import { fieldKey } from "./tables.ts";
 
@@ -50,7 +51,18 @@ export function declareLayout(service: AnyService): Layout {
     ]),
     paths: paths.filter(([, each]) => each.length > 0),
     moving: [],
+    startsEmpty: listStartingEmpty(service),
   };
+}
+
+/** Root may load rows before a service first runs, unless the service's users rely on its tables against root. */
+function listStartingEmpty(service: AnyService): readonly string[] {
+  const fields = Object.entries(service.fields);
+  const hasProofs = fields.some(([, { options }]) => options.provable);
+  if (!hasProofs && !hasPrivateFields(service) && !("contracts" in service)) return [];
+  return fields
+    .filter(([, { options }]) => options.private !== true && options.guarded !== false)
+    .map(([name]) => name);
 }
 
 /** Cached until the record changes, because every call needs it. */
@@ -61,8 +73,9 @@ export function compareWithLayout(service: AnyService, lookup: Lookup): Comparis
   const cached = comparisons.get(service);
   if (cached?.stored === stored) return cached;
   const declared = cached?.declared ?? declareLayout(service);
-  const recorded = decodeProtection(stored).get(service.name);
-  const relocations = listRelocations(recorded, declared);
+  const records = decodeProtection(stored);
+  const recorded = records.get(service.name);
+  const relocations = listRelocations(records, service.name, declared);
   const foreign = listForeignFields(declared.paths, recorded?.layout?.paths ?? []);
   comparisons.set(service, { stored, declared, relocations, foreign });
   return { stored, declared, relocations, foreign };
@@ -81,6 +94,11 @@ export function requireRowsInPlace(service: AnyService, view: StateView): void {
   if (stranded !== undefined) {
     const detail = `${service.name} has the rows of ${stranded.name} in ${stranded.from}, but this version looks in ${stranded.to}: run a version that declares it as before`;
     throw new TemporaryRefusal(503, "rows.stranded", { detail });
+  }
+  const foreign = misplaced.find(({ state }) => state === "foreign");
+  if (foreign !== undefined) {
+    const detail = `${foreign.from} has rows that ${service.name} has not written: let root delete them while no member runs this version, or declare ${foreign.name} with guarded: false to accept them`;
+    throw new TemporaryRefusal(503, "rows.foreign", { detail });
   }
   if (misplaced[0] === undefined) return;
   const detail = `${misplaced[0].name} of ${service.name} becomes private, and its rows are moved once all members run this version: try again then`;

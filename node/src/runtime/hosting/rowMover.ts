@@ -16,7 +16,7 @@ export function createRowMover(options: QueueRunnerOptions): { sweep(): void } {
   const isDue = (service: AnyService) =>
     replicated
       .read((store, at, lookup) => listMisplaced(service, { store, at, lookup }))
-      .some(({ state }) => state !== "stranded");
+      .some(({ state }) => state === "due" || state === "moving");
 
   async function move(service: AnyService): Promise<void> {
     const request = toRequest(service, ["move"], { caller: null, idempotencyKey: null });

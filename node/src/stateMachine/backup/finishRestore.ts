@@ -9,7 +9,7 @@ import { fromUtf8, toUtf8 } from "../../store/utf8.ts";
 import type { Handlers } from "../handlerTypes.ts";
 import { decodeProtection, encodeProtection, protectionKey } from "../owners/protectionRecord.ts";
 import { importedKey, importsPrivateState } from "../private/grants.ts";
-import type { Transaction } from "../transaction.ts";
+import { recordProtection, type Transaction } from "../transaction.ts";
 import {
   type AdaptInput,
   type AdaptResult,
@@ -35,6 +35,7 @@ export function* finishRestore(
     raiseRevision(transaction, progress);
     if (importsPrivateState(progress)) transaction.put("system", importedKey, toBytes("1"));
     if (progress.hasPrivateState !== true) markUnsigned(transaction);
+    if (transaction.lookup(protectionKey) === null) recordProtection(transaction);
     const allNotes = listGeneralNotes(transaction, progress, services);
     return { progress: { ...progress, adaptedServices: [], notes: allNotes }, isFinished: false };
   }

@@ -16,6 +16,8 @@ import type { RestoreProgress } from "./progress.ts";
 const skippedPrefixes = [
   ...["clusterVersion", "memberFormats", "compaction", "alarm/", "backup/", "restore/"],
   "anchorBudgets",
+  // The receipt of an entry that puts such a key proves a row (attestRow.ts).
+  "attested/",
   privateStateKey,
   grantsStartKey,
   // The holder of a backup must not be able to make tokens.

@@ -24,6 +24,8 @@ export type Layout = {
   readonly moving: readonly string[];
   /** Set by the restore of a backup that no member has signed, until a version that finds its rows has led. */
   readonly isUnsigned?: true | undefined;
+  /** The tables and values that must have no rows when they are first recorded. Only a declared layout has this. */
+  readonly startsEmpty?: readonly string[];
 };
 
 /** A table or value whose rows are not where the loaded version expects them. */
@@ -31,15 +33,40 @@ export type Relocation = {
   readonly name: string;
   readonly from: Bytes;
   readonly to: Bytes;
-  /** `due`: it has become private, and its move has not begun. `stranded`: nothing will move the rows. */
-  readonly state: "due" | "moving" | "stranded";
+  /**
+   * `due`: it has become private, and its move has not begun. `stranded`: nothing will move the rows. `foreign`: no version
+   * of the service has written them, so root may have.
+   */
+  readonly state: "due" | "moving" | "stranded" | "foreign";
 };
 
-/** Compares a service's record with its loaded version. Filter the result with `isBlocking`. */
+type Recorded = {
+  readonly isPrivate: boolean;
+  readonly guarded: readonly Interval[];
+  readonly layout?: Layout | undefined;
+};
+
+/** Compares a service's record with its loaded version. Filter the result with `isBlocking` (protection.ts). */
 export function listRelocations(
-  recorded: { readonly isPrivate: boolean; readonly layout?: Layout | undefined } | undefined,
+  records: ReadonlyMap<string, Recorded>,
+  service: string,
   declared: Layout,
 ): readonly Relocation[] {
+  const recorded = records.get(service);
+  const moved = listMoved(recorded, declared);
+  // An earlier release has run the service, and has not recorded its tables.
+  if (recorded !== undefined && recorded.layout === undefined) return moved;
+  // A table may be shared with the service that guards it.
+  const isKnown = (key: Bytes) =>
+    recorded?.layout?.keys.some(([, known]) => known === key) ||
+    records.values().some(({ guarded }) => guarded.some(({ from }) => from === key));
+  const foreign = declared.keys
+    .filter(([name, key]) => declared.startsEmpty?.includes(name) && !isKnown(key))
+    .map(([name, key]): Relocation => ({ name, from: key, to: key, state: "foreign" }));
+  return moved[0]?.state === "moving" ? moved : [...moved, ...foreign];
+}
+
+function listMoved(recorded: Recorded | undefined, declared: Layout): readonly Relocation[] {
   // Under a release without layouts, a private service may have left rows behind. They must not come back.
   if (recorded === undefined || (recorded.layout === undefined && recorded.isPrivate)) return [];
   const { layout } = recorded;
@@ -54,11 +81,6 @@ export function listRelocations(
     const state = isTrusted && from === toPublicKey(to) ? "due" : "stranded";
     return from === to ? [] : { name, from, to, state };
   });
-}
-
-/** An empty table may change its key. If it becomes private, it still has a history to erase. */
-export function isBlocking({ state, from }: Relocation, store: Store, revision?: number): boolean {
-  return state !== "stranded" || hasRows(store, from, revision);
 }
 
 export function hasRows({ data }: Store, key: Bytes, revision = Number.POSITIVE_INFINITY): boolean {

@@ -10,8 +10,10 @@
 import type { Bytes, Interval } from "../../store/bytes.ts";
 import { privateStateKey } from "../../store/privateKeys.ts";
 import type { Store } from "../../store/store.ts";
+import { isRestoring } from "../backup/progress.ts";
+import { ownersVersion, readClusterVersion } from "../clusterVersion.ts";
 import { createLookup } from "../etcd/rights.ts";
-import { isBlocking, listRelocations, mergeLayout, type Relocation } from "./layout.ts";
+import { hasRows, listRelocations, mergeLayout, type Relocation } from "./layout.ts";
 import { listServicesWithPrivateKeys } from "./ledger.ts";
 import {
   decodeProtection,
@@ -76,6 +78,19 @@ export function createProtectionReader({
   };
 }
 
+/** An empty table may change its key. If it becomes private, it still has a history to erase. */
+export function isBlocking({ state, from }: Relocation, store: Store, revision?: number): boolean {
+  if (state === "due" || state === "moving") return true;
+  return hasRows(store, from, revision) && (state === "stranded" || !predatesRecord(store));
+}
+
+/** Whether the state comes from a release that did not record its services. Their rows cannot be told from root's. */
+function predatesRecord(store: Store): boolean {
+  const lookup = createLookup(store, Number.POSITIVE_INFINITY);
+  const isOldBackup = isRestoring(lookup) && lookup(protectionKey) === null;
+  return isOldBackup || readClusterVersion(store) < ownersVersion;
+}
+
 /** @param namesWithPrivateKeys these services are private even if an earlier release has not recorded that */
 export function mergeProtection(
   stored: Bytes | null,
@@ -100,7 +115,7 @@ export function mergeProtection(
 
   for (const name of namesWithPrivateKeys) add(name, { isPrivate: true, guarded: [] }, []);
   for (const [name, added] of declared) {
-    const relocations = added.layout ? listRelocations(services.get(name), added.layout) : [];
+    const relocations = added.layout ? listRelocations(services, name, added.layout) : [];
     if (!relocations.some(blocks)) add(name, added, added.unguarded);
   }
   return services;
