@@ -1,5 +1,5 @@
 /**
- * The RPC calls of services. One endpoint responds, but logs, and headers and calls at a numbered block, count only if a
+ * The RPC calls of services. One endpoint responds, but logs, and headers, code and calls at a numbered block, count only if a
  * quorum has the same. A majority of the members is not enough for them, because all members may use one provider.
  */
 import { createHash } from "node:crypto";
@@ -35,7 +35,9 @@ export function withCheckedHistory(endpoints: readonly Endpoint[], quorum: numbe
       responder = result.name;
       return result.response;
     };
-    const block = { eth_getBlockByNumber: params[0], eth_call: params[1] }[method];
+    const block = { eth_getBlockByNumber: params[0], eth_call: params[1], eth_getCode: params[1] }[
+      method
+    ];
     const isHistory = method === "eth_getLogs" || String(block).startsWith("0x");
     if (quorum === 1 || !isHistory) return throwRevert(await callAny(method, params, takeItem));
     const first = await callWithDigest(callAny, method, params, takeItem);

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { withCheckedHistory } from "../../../../node/src/chain/endpoints/checkedHistory.ts";
 import { failover } from "../../../../node/src/chain/endpoints/failover.ts";
 import { type Endpoint, RpcRefusal } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { skipPauses } from "../../../support/pauses.ts";
@@ -69,4 +70,12 @@ test("a log range that is too long fails with chain.tooLarge, unless another end
   await expect(call("eth_getLogs", [])).rejects.toMatchObject(tooLarge);
   const better = failover([stubEndpoint("first", short), stubEndpoint("second", "[]")]);
   expect(await better.call("eth_getLogs", [])).toBe("[]");
+});
+
+test("one endpoint cannot claim that a contract had no code at an old block", async () => {
+  const endpoints = [stubEndpoint("a", "0x"), stubEndpoint("b", "0x60"), stubEndpoint("c", "0x60")];
+  const call = withCheckedHistory(endpoints, 2);
+  const readCode = () => call("eth_getCode", [`0x${"70".repeat(20)}`, "0x186a0"]);
+  await expect(readCode()).rejects.toThrow("differ in eth_getCode");
+  expect(await readCode()).toBe("0x60");
 });
