@@ -29,6 +29,7 @@ const ageMsMax = 300_000;
 
 const reasons: Readonly<Record<string, string>> = {
   anchor: "it waits for an anchor",
+  done: "it has succeeded, but its `done` is refused or throws",
   funds: "the service's wallet lacks funds",
   unmined: "a transaction is not mined",
   held: "it is held after a rollback, or in a drill",
@@ -64,6 +65,12 @@ const mismatches: Readonly<
     found:
       "the service's calls are refused, because this version looks for the rows under another key",
     remedy: "ship a version that declares `key` and `private` as before",
+  },
+  foreign: {
+    diagnose: failure,
+    found: "the service's calls are refused, because it had rows before the service declared it",
+    remedy:
+      "go back and delete the rows, or accept them with a version that declares it with `guarded: false`",
   },
   "left-behind": {
     diagnose: doubtful,

@@ -216,9 +216,8 @@ function createAttempter(options: DutiesOptions & { readonly transact: Transact 
       await options.executeRequest(task.completion);
       return true;
     } catch (error) {
-      // A slow leader must not repeat an effect that has succeeded. But if its result was refused, another may pass.
-      if (!(error instanceof CallError) || error.fault.code.startsWith("command."))
-        task.completion = null;
+      // An effect that has succeeded keeps its result, so that only its entry is retried. A timer is checked again.
+      if (duty.kind === "timer") task.completion = null;
       const waitMs = Math.min(retryBackoff.firstMs * 2 ** (attempt - 1), retryBackoff.maxMs);
       task.nextAttemptMs = nowMs() + waitMs;
       if (signal.aborted) return false;
@@ -247,10 +246,15 @@ function createAttempter(options: DutiesOptions & { readonly transact: Transact 
 function recordFailure(service: AnyService, duty: Duty, task: QueuedDuty, error: unknown) {
   const { reason, message } = describeFailure(service, error);
   const isDeclared = (duty.kind === "timer" ? service.timers : service.effects).has(duty.name);
+  const isResultRefused =
+    task.completion !== null &&
+    error instanceof CallError &&
+    error.fault.code.startsWith("command.");
+  const cause = isResultRefused ? "done" : reason;
   task.failures += 1;
   task.lastFailure = {
     ...describeDuty(duty, task),
-    reason: isDeclared ? reason : "undeclared",
+    reason: isDeclared ? cause : "undeclared",
     message,
   };
   return task.lastFailure;
@@ -309,6 +313,7 @@ async function runDuty(
   const context: EffectContext<Mined | null> = {
     id,
     attempt: task.attempts,
+    ageMs: Math.max(0, options.wallMs() - describeDuty(duty, task).startedMs),
     signal: abortSignal,
     recovery: options.replicated().read((_store, _moment, lookup) => readRecovery(lookup)),
     wallet: () =>

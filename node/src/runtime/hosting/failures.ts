@@ -20,8 +20,11 @@ export type Failure = {
   readonly name: string;
   /** When it was started, in milliseconds since the Unix epoch. */
   readonly startedMs: number;
-  /** The leader's version of the service does not declare it (`undeclared`), or the leader lacks the service (`unloaded`). */
-  readonly reason: WalletError["reason"] | "undeclared" | "unloaded" | "other";
+  /**
+   * The leader's version of the service does not declare it (`undeclared`), the leader lacks the service (`unloaded`), or the
+   * effect has succeeded, but its entry fails (`done`).
+   */
+  readonly reason: WalletError["reason"] | "undeclared" | "unloaded" | "done" | "other";
   readonly message: string;
 };
 

@@ -48,6 +48,7 @@ test("a new leader checks for pending effects only after applying the earlier te
 async function createLeader() {
   const ran: number[] = [];
   const warnings: string[] = [];
+  const agesMs: number[] = [];
   const state = {
     nowMs: 10_000,
     error: null as Error | null,
@@ -58,7 +59,10 @@ async function createLeader() {
   const nowMs = () => state.nowMs;
   const chores = service("chores", {});
   const ring = chores.timer("ring", z.int(), ({ input }) => void ran.push(input));
-  const send = chores.effect("send", z.int(), async (input) => void ran.push(input));
+  const send = chores.effect("send", z.int(), async (input, { ageMs }) => {
+    ran.push(input);
+    agesMs.push(ageMs);
+  });
   chores.command("POST /chores/:kind/:count", ({ params, at, run }) => {
     for (let left = Number(params.count); left > 0; left -= 1) {
       state.numbered += 1;
@@ -94,6 +98,8 @@ async function createLeader() {
   return {
     ran,
     warnings,
+    agesMs,
+    duties,
     state,
     async start(path: string) {
       expect((await app.request(`/chores${path}`, { method: "POST" })).status).toBe(204);
@@ -145,13 +151,25 @@ test("an effect is not repeated if only its entry has timed out, and is logged o
   expect(warnings).toHaveLength(1);
 });
 
-test("an effect runs again if its result was refused", async () => {
-  const { start, sweep, ran, state } = await createLeader();
+test.each(["command.failed", "command.refused"] as const)(
+  "after %s, only the entry of an effect is retried, and the effect is listed meanwhile",
+  async (code) => {
+    const { start, sweep, ran, state, duties } = await createLeader();
+    await start("/effects/1");
+    state.error = new CallError({ code, reason: "no" }, "no");
+    await sweep();
+    await sweep();
+    expect(duties.listFailing()).toMatchObject([{ effect: "send", reason: "done" }]);
+    state.error = null;
+    await sweep();
+    expect([ran, state.entryCount, duties.listFailing()]).toEqual([[1], 3, []]);
+  },
+);
+
+test("an effect's age counts from its command, and not from when the leader found it", async () => {
+  const { start, sweep, state, agesMs } = await createLeader();
   await start("/effects/1");
-  state.error = new CallError({ code: "command.failed", reason: "no" }, "no");
+  state.nowMs += 5_000;
   await sweep();
-  state.error = null;
-  await sweep();
-  await sweep();
-  expect(ran).toEqual([1, 1]);
+  expect(agesMs).toEqual([5_000]);
 });
