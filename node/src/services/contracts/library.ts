@@ -248,13 +248,15 @@ const callSchema = z.object({
   isRepeatable: z.boolean(),
 });
 
-/** A transaction is simulated first, so it rarely reverts. The limit keeps a contract that always does from emptying the wallet. */
-const transactionsMax = 3;
-
+/**
+ * A transaction is simulated first, so it rarely reverts. A contract that always does must not empty the wallet, so a call
+ * may send three transactions, and one more after 1, 3, 7, 15, … hours. Each attempt first gets the earlier outcomes again.
+ */
 async function transactUntilSuccess(
   outgoing: Outgoing,
-  { transact }: EffectContext,
+  { transact, ageMs }: EffectContext,
 ): Promise<Mined> {
+  const transactionsMax = 3 + Math.floor(Math.log2(1 + ageMs / 3_600_000));
   for (let count = 1; ; count += 1) {
     const mined = await transact(outgoing);
     if (mined.succeeded) return mined;

@@ -1,7 +1,7 @@
 /** Declared contracts, through the API that a service's own tests have. */
 import { parseAbi, zeroAddress } from "viem";
-import { expect, expectTypeOf, test } from "vitest";
-import { service, table, z } from "../../../../node/src/framework/service.ts";
+import { expect, expectTypeOf, test, vi } from "vitest";
+import { type AnyService, service, table, z } from "../../../../node/src/framework/service.ts";
 import { contract } from "../../../../node/src/services/contracts/library.ts";
 import { events } from "../../../../node/src/services/events/index.ts";
 import { inMemory } from "../../../../node/src/testing/inMemory.ts";
@@ -121,4 +121,20 @@ test("a handler is refused for an unknown event, and for one that has a handler"
   expect(() => token.on("Missing" as never, () => {})).toThrow("has no event Missing");
   token.on("Plain", () => {});
   expect(() => token.on("Plain", () => {})).toThrow("two handlers for Plain");
+});
+
+test.each([
+  [0, 3],
+  [1, 4],
+  [2.9, 4],
+  [3, 5],
+  [24 * 365, 16],
+])("after %d hours, a call that always reverts may send %d transactions", async (hours, count) => {
+  const shop = service("shop", {});
+  contract(shop, "token", { abi, chains });
+  const transact = vi.fn(async () => ({ hash: "0x01", block: 1, succeeded: false }));
+  const { run } = (shop as AnyService).effects.get("token.call") ?? expect.unreachable();
+  const context = { transact, ageMs: hours * 3_600_000 };
+  await expect(run({ to: ada }, context as never)).rejects.toThrow(`reverted ${count} times`);
+  expect(transact).toHaveBeenCalledTimes(count);
 });
