@@ -15,6 +15,7 @@ import type { Steps } from "../store/steps.ts";
 import type { Store } from "../store/store.ts";
 import {
   createTableIndex,
+  fitIndex,
   type IndexEntry,
   isUpToDate,
   type TableIndex,
@@ -84,16 +85,18 @@ export function requireValidIndexes(description: string, field: Field): void {
   }
 }
 
-/** From the first call on, the table's entries count in this store's quota. */
+/** From the first call on, the table's entries count in this store's quota, while they fit into their owner's share. */
 export function openIndex(store: Store, { keyPrefix, field, definitions }: LocatedField) {
   const { indexes: declaration = {} } = field.options;
   const isOwn = (each: TableIndex) =>
     each.keyPrefix === keyPrefix && each.declaration === declaration;
-  const known = store.tableIndexes.find(isOwn);
-  if (known !== undefined) return known;
-  const indexCount = definitions.length;
-  const index = createTableIndex(store.data, { keyPrefix, declaration, indexCount });
-  store.tableIndexes.push(index);
+  let index = store.tableIndexes.find(isOwn);
+  if (index === undefined) {
+    const indexCount = definitions.length;
+    index = createTableIndex(store.data, { keyPrefix, declaration, indexCount });
+    store.tableIndexes.push(index);
+  }
+  fitIndex(index, store.measureIndexRoom(store, keyPrefix));
   return index;
 }
 
@@ -108,7 +111,8 @@ export function* updateInSteps(store: Store, table: LocatedField): Steps<void> {
       return null;
     }
   }
-  while (!isUpToDate(index)) yield void updateIndex(store.data, index, tryListEntries);
+  while (!isUpToDate(index) && !index.isOversized)
+    yield void updateIndex(store.data, index, tryListEntries);
 }
 
 function listEntries(table: LocatedField, rowKey: Bytes, stored: Bytes): readonly IndexEntry[] {
@@ -146,6 +150,15 @@ function refuseDuplicate({ name: table }: LocatedField, { name, fields }: Defini
   return refuse(409, "index.duplicate", { detail, table, index: name });
 }
 
+function createUnbuiltRefusal({ name }: LocatedField, { isOversized }: TableIndex) {
+  if (isOversized) {
+    const detail = `the indexes of ${name} do not fit into the service's share: delete rows, or ask root to raise the share`;
+    return new TemporaryRefusal(503, "index.oversized", { detail });
+  }
+  const detail = `this member is still building the indexes of ${name}: try again shortly`;
+  return new TemporaryRefusal(503, "index.building", { detail });
+}
+
 /** How many rounds a call may run itself. Small tables need no more, and a build goes on in the background. */
 const roundsMax = { building: 5, changed: 50 } as const;
 
@@ -169,8 +182,7 @@ function createView(table: LocatedField, cells: WritableCells) {
     const state = index.built.unbuiltFrom === null ? "changed" : "building";
     updateInSteps(store, table).take(roundsMax[state]).toArray();
     if (!isUpToDate(index)) {
-      const detail = `this member is still building the indexes of ${table.name}: try again shortly`;
-      const refusal = new TemporaryRefusal(503, "index.building", { detail });
+      const refusal = createUnbuiltRefusal(table, index);
       // A command that catches the refusal of a duplicate must not take this one for it.
       cells.abort?.(refusal);
       throw refusal;

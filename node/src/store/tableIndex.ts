@@ -20,8 +20,12 @@ export type TableIndex = {
   /** Identifies the code that computes the entries. */
   readonly declaration: object;
   readonly indexCount: number;
-  /** What the entries of all rows count for in the memory quota, whether or not they are built yet. */
-  bytes: number;
+  /** What the entries of all rows need, whether or not they are built yet. */
+  neededBytes: number;
+  /** While this is set, the entries are not built. */
+  isOversized: boolean;
+  /** What the entries count for in the memory quota. */
+  readonly bytes: number;
   /** Grows whenever a row changes. */
   changeCount: number;
   built: Built;
@@ -55,15 +59,31 @@ export function createTableIndex(
   declared: Pick<TableIndex, "keyPrefix" | "declaration" | "indexCount">,
 ): TableIndex {
   const { keyPrefix } = declared;
-  const index = { ...declared, bytes: 0, changeCount: 0, built: beginBuild(keyPrefix) };
+  const index: TableIndex = {
+    ...declared,
+    neededBytes: 0,
+    isOversized: false,
+    get bytes() {
+      return this.isOversized ? 0 : this.neededBytes;
+    },
+    changeCount: 0,
+    built: beginBuild(keyPrefix),
+  };
   followKeys(data, prefixInterval(keyPrefix), (version, sign) => {
     const { unbuiltFrom, changedKeys } = index.built;
-    index.bytes += sign * weighEntries(index, version.key, valueSize(version));
+    index.neededBytes += sign * weighEntries(index, version.key, valueSize(version));
     index.changeCount += 1;
     if (unbuiltFrom === null || version.key < unbuiltFrom) changedKeys.add(version.key);
     if (changedKeys.size > changedKeysMax) index.built = beginBuild(keyPrefix);
   });
   return index;
+}
+
+/** Frees the entries if they do not fit. @param spareBytes how much more the indexes of the table's owner may take */
+export function fitIndex(index: TableIndex, spareBytes: number): void {
+  const isOversized = index.neededBytes - index.bytes > spareBytes;
+  if (isOversized && !index.isOversized) index.built = beginBuild(index.keyPrefix);
+  index.isOversized = isOversized;
 }
 
 function beginBuild(keyPrefix: Bytes): Built {

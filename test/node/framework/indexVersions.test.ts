@@ -11,6 +11,7 @@ import { create } from "../../../node/src/stateMachine/etcd/message.ts";
 import { putRequest } from "../../../node/src/stateMachine/etcd/schema.ts";
 import { wrapPut } from "../../../node/src/stateMachine/etcd/singlePut.ts";
 import { encode } from "../../../node/src/stateMachine/etcd/wire.ts";
+import { measureMemory } from "../../../node/src/stateMachine/quota.ts";
 import { toBytes } from "../../../node/src/store/bytes.ts";
 import { finish } from "../../../node/src/store/steps.ts";
 import { toUtf8 } from "../../../node/src/store/utf8.ts";
@@ -209,6 +210,23 @@ test("a large table's new index refuses with 503 until it is built, even if a co
   expect(readMain()).toMatchObject({ rows: [{ id: "s10" }] });
   cluster.elect(0);
   expect(cluster.call("POST /claim/:id", "Ada").code).toBe("guest.taken");
+});
+
+test("new indexes that exceed the share by themselves take no room, until rows are deleted", () => {
+  const cluster = createMixedMembers(plain);
+  cluster.call("POST /fill/:id", "100");
+  const measure = () => measureMemory(cluster.read().store, {}).liveBytes;
+  cluster.state.quotaBytes = 4 * 250_000;
+  const others = Array.from({ length: 15 }, (_, nth) => [`by${nth}`, ["rank"]]);
+  const version = createVersion(seat, { main: ["rank"], ...Object.fromEntries(others) });
+  cluster.rollOut(version);
+  const beforeBytes = measure();
+  finish(buildIndexes(version, cluster.read().store));
+  const readMain = () => cluster.list(0, { index: "main", options: { limit: 1 } });
+  expect([readMain(), measure()]).toEqual(["index.oversized", beforeBytes]);
+  for (let nth = 0; nth < 20; nth += 1) cluster.call("DELETE /seats/:id", `s${nth}`);
+  expect(readMain()).toMatchObject({ rows: [{ id: "s20" }] });
+  expect(measure()).toBeGreaterThan(beforeBytes + 200_000);
 });
 
 test("a large table is indexed at its public keys until it has become private", () => {

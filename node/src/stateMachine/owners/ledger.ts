@@ -60,7 +60,7 @@ export function readAccount(store: Store, owner: Owner): Readonly<Account> {
 }
 
 /** A table's indexes count for the owner of its rows. */
-function measureIndexes(store: Store, isCounted: (owner: Owner) => boolean): number {
+export function measureIndexes(store: Store, isCounted: (owner: Owner) => boolean): number {
   let sum = 0;
   for (const { keyPrefix, bytes } of store.tableIndexes)
     if (isCounted(findChargedOwner(store, "data", { key: keyPrefix, value: null }))) sum += bytes;

@@ -21,7 +21,7 @@ import {
   type ShareUsage,
 } from "../quota.ts";
 import { listUnfinishedDrops } from "./dropRecord.ts";
-import { listOwnersWithRows, readAccount } from "./ledger.ts";
+import { findChargedOwner, listOwnersWithRows, measureIndexes, readAccount } from "./ledger.ts";
 import { commonOwners, fromStoredName, isTenant, type Owner, toStoredName } from "./rowKinds.ts";
 
 export type StoreWithQuota = { readonly store: Store; readonly quota: Quota };
@@ -62,6 +62,15 @@ export function readFullShare({ store, quota }: StoreWithQuota, owner: Owner): n
   if (owner === "clients" || owner === "cluster") return quotaBytes;
   if (owner === "anonymous" && anonymousQuotaBytes !== undefined) return anonymousQuotaBytes;
   return Math.floor(quotaBytes * defaultShares[isTenant(owner) ? "tenant" : owner]);
+}
+
+/**
+ * A release can add indexes to a table that has filled its share, so an owner's indexes must fit into the share by themselves.
+ * An index that has grown with its rows always does, however full the store is.
+ */
+export function measureIndexRoom(context: StoreWithQuota, keyPrefix: Bytes): number {
+  const owner = findChargedOwner(context.store, "data", { key: keyPrefix, value: null });
+  return readFullShare(context, owner) - measureIndexes(context.store, (each) => each === owner);
 }
 
 /** What an owner uses, and how much it may use while the others stay as they are. */
