@@ -1,6 +1,7 @@
 /** The rules for commands that are declared `anchored` (docs/reference/anchored-calls.md). */
 import { quoted } from "../errors.ts";
 import type { AnyService } from "./anyService.ts";
+import { hasPrivateFields } from "./privateTables.ts";
 
 /** The contract counts its recoveries in one byte. */
 export const recoveriesMax = 255;
@@ -15,7 +16,10 @@ export function findAcceptedRecoveries({ calls }: Pick<AnyService, "calls">): nu
 }
 
 /** @throws Error if a declaration promises a protection that it would not get */
-export function requireValidAnchoring({ name, calls }: Pick<AnyService, "name" | "calls">): void {
+export function requireValidAnchoring(
+  service: Pick<AnyService, "name" | "calls" | "effects" | "fields">,
+): void {
+  const { name, calls, effects } = service;
   for (const { kind, route, options } of calls) {
     // Other unknown options are ignored, but this typo would silently lose the protection.
     const typo = Object.keys(options).find((key) => /anchor/i.test(key) && key !== "anchored");
@@ -28,6 +32,11 @@ export function requireValidAnchoring({ name, calls }: Pick<AnyService, "name" |
     if (!Number.isInteger(anchored) || anchored < 0 || anchored > recoveriesMax)
       throw new Error(
         `${name}: ${route}: expected anchored to be the number of recoveries to accept, from 0 to ${recoveriesMax} and usually 0, got ${quoted(anchored)}`,
+      );
+    const [effect] = effects.keys();
+    if (effect !== undefined && !hasPrivateFields(service))
+      throw new Error(
+        `${name} has the anchored command ${route} and the effect ${effect}: expected a table with private: true too, because root could otherwise take a signed transaction from a backup before its anchor`,
       );
   }
 }

@@ -29,6 +29,15 @@ test("only a command can be anchored", () => {
   expect(() => desk().raw("POST /a", options, async () => new Response())).toThrow("got a raw");
 });
 
+test("an anchored command and an effect need a private table, in either order", () => {
+  const send = async () => null;
+  const late = () => declare(0).effect("pay", z.null(), send);
+  expect(late).toThrow(/POST \/draw and the effect pay: expected a table with private: true/);
+  const desk = service("desk", {});
+  desk.effect("pay", z.null(), send);
+  expect(() => desk.command("POST /draw", { anchored: 0 }, run)).toThrow("private: true");
+});
+
 test("in memory, a repeated bid counts once, and the lot closes by the chain's time and pays", async () => {
   const cluster = inMemory([lots], 0);
   const params = { id: "lamp" };
