@@ -25,7 +25,16 @@ import type { Version } from "../store/version.ts";
 import { listPaths } from "./declaredFields.ts";
 import { encodeIndexValue } from "./indexKeys.ts";
 import type { Index } from "./indexTypes.ts";
-import { type List, type ListedRow, parseOrder, type Range, readPage, walkList } from "./pages.ts";
+import { requireKnownOptions } from "./knownOptions.ts";
+import {
+  type List,
+  type ListedRow,
+  pageOptionNames,
+  parseOrder,
+  type Range,
+  readPage,
+  walkList,
+} from "./pages.ts";
 import { refuse, TemporaryRefusal } from "./refusal.ts";
 import {
   createTableAccessor,
@@ -53,11 +62,9 @@ export type LocatedField = {
 
 export function defineIndexes({ options }: Field): readonly Definition[] {
   return Object.entries(options.indexes ?? {}).map(([name, declared], position) => {
-    const {
-      fields,
-      unique = false,
-      under = 0,
-    } = "length" in declared ? { fields: declared } : declared;
+    const given = "length" in declared ? { fields: declared } : declared;
+    requireKnownOptions(`the index ${name}`, given, ["fields", "unique", "under"]);
+    const { fields, unique = false, under = 0 } = given;
     return { name, tag: String.fromCharCode(position), fields, unique, under };
   });
 }
@@ -68,10 +75,8 @@ const indexCountMax = 16;
 export function requireValidIndexes(description: string, field: Field): void {
   const definitions = defineIndexes(field);
   if (definitions.length === 0) return;
-  if (field.kind !== "table" || definitions.length > indexCountMax)
-    throw new Error(
-      `${description}: expected at most ${indexCountMax} indexes, and only on a table`,
-    );
+  if (definitions.length > indexCountMax)
+    throw new Error(`${description}: expected at most ${indexCountMax} indexes`);
   // The options of a union are numbered.
   const paths = listPaths(field.schema).map((path) => path.replace(/^(\/\d+)+(?=\/)/, ""));
   for (const { name, fields, under } of definitions) {
@@ -261,6 +266,7 @@ function bindIndex(
   const { name, fields, under } = definition;
 
   function select(range: AnyRange): List {
+    requireKnownOptions(`a read of the index ${name}`, range, ["equal", ...pageOptionNames]);
     const { equal = [], from, to } = range;
     const owners = ownerPrefix.slice(table.keyPrefix.length);
     const depth = owners.split("/").length - 1;

@@ -33,6 +33,7 @@ export type PageOptions = {
   /** The `next` of the previous page. */
   readonly cursor?: string | null | undefined;
 };
+export const pageOptionNames = ["from", "to", "order", "limit", "cursor"];
 export type Page<Row> = {
   readonly rows: { readonly id: string; readonly row: Row }[];
   /** The cursor for the next page; null on the last page. */

@@ -70,7 +70,9 @@ function findDeclaredCall(services: readonly AnyService[], route: string) {
   const match = declared.find(({ call }) => call.route === route);
   if (match !== undefined) return match;
   const routes = declared.map(({ call }) => call.route).join(", ");
-  throw new Error(`no service declares "${route}": expected one of ${routes}`);
+  throw new Error(
+    `no service declares "${route}": expected one of ${routes}, with the values in params`,
+  );
 }
 
 function parseResponse({

@@ -156,7 +156,7 @@ function compareWithScan(cluster: MixedMembers, member: number, drawn: Check): v
     const rows: Rows = [];
     let cursor: string | null = null;
     do {
-      const range = { equal, [limit % 2 === 0 ? "from" : "to"]: bound };
+      const range = { ...(index && { equal }), [limit % 2 === 0 ? "from" : "to"]: bound };
       const page = read({ ...range, order, limit, cursor }) as Page<Seat>;
       rows.push(...page.rows);
       cursor = page.next;

@@ -148,8 +148,7 @@ describe("an index", () => {
     const misspelt = table(lot, { indexes: { ends: ["ends"] } });
     expect(() => service("x", { misspelt })).toThrow('the index ends has ["ends"]');
     // @ts-expect-error: a value has no indexes
-    const single = value(lot, { indexes: { ends: ["endsMs"] } });
-    expect(() => service("x", { single })).toThrow("only on a table");
+    expect(() => value(lot, { indexes: { ends: ["endsMs"] } })).toThrow('no option "indexes"');
   });
 
   test("has the types of its fields", () => {

@@ -17,6 +17,7 @@ import type {
 } from "viem";
 import { isEffectPending } from "../../framework/context.ts";
 import { requireSynchronous } from "../../framework/executeCommand.ts";
+import { requireKnownOptions } from "../../framework/knownOptions.ts";
 import { hasPrivateFields } from "../../framework/privateTables.ts";
 import { TemporaryRefusal } from "../../framework/refusal.ts";
 import {
@@ -129,7 +130,9 @@ export function contract<const ContractAbi extends Abi, Tables extends Fields>(
         return (handle as Handler)(context, inputs.every((input) => input.name) ? args : list, log);
       });
     },
-    call(context, functionName, args, { value = 0n, isRepeatable = false } = {}) {
+    call(context, functionName, args, callOptions = {}) {
+      requireKnownOptions(`a call of ${name}`, callOptions, ["value", "isRepeatable"]);
+      const { value = 0n, isRepeatable = false } = callOptions;
       const to = built.address(context);
       const detail = `the contract ${name} is not deployed yet: \`doctor\` says why`;
       if (to === undefined) throw new TemporaryRefusal(503, "contract.undeployed", { detail });
