@@ -117,10 +117,11 @@ export function describeFailure(
   return { reason: walletError?.reason ?? "other", message };
 }
 
-/** A timer or `done` that throws fails as a call, whose fault has the exception's message. */
+/** A timer or `done` that throws or is refused fails as a call, whose fault has the message. */
 function findThrownMessage(error: unknown): string | undefined {
   try {
-    return error instanceof ClusterError && error.fault.code === "command.failed"
+    return error instanceof ClusterError &&
+      (error.fault.code === "command.failed" || error.fault.code === "command.refused")
       ? error.fault.reason
       : undefined;
   } catch {

@@ -1,6 +1,6 @@
 /** Reads one declared contract at each member, and reports its events. */
 import { setTimeout as pause } from "node:timers/promises";
-import { getErrorMessage } from "../../errors.ts";
+import { ClusterError, getErrorMessage } from "../../errors.ts";
 import type { At, Report, z } from "../../framework/service.ts";
 import { createPollState, findSettledBlock } from "../events/daemon.ts";
 import { readSource } from "../events/follow.ts";
@@ -50,11 +50,17 @@ export async function followContract(followed: Followed, at: MemberContext): Pro
       failures = 0;
     } catch (error) {
       failures += 1;
-      if (failures >= failuresMax) noteProblem(getErrorMessage(error));
+      if (failures >= failuresMax) noteProblem(describeError(error));
     }
     do await pause(checkEveryMs, undefined, { signal: at.signal });
     while (performance.now() < dueMs && readKey() === key);
   }
+}
+
+/** If the node refuses a report, as at a full share, the cause is in the fault. */
+function describeError(error: unknown): string {
+  const isRefused = error instanceof ClusterError && error.fault.code === "command.refused";
+  return isRefused ? error.fault.reason : getErrorMessage(error);
 }
 
 /** @returns why the service gets no events; null if nothing is wrong */
