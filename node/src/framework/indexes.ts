@@ -17,6 +17,7 @@ import {
   createTableIndex,
   fitIndex,
   type IndexEntry,
+  indexedTextBytesMax,
   isUpToDate,
   type TableIndex,
   updateIndex,
@@ -279,6 +280,11 @@ function bindIndex(
       throw new Error(
         `the index ${name} of ${table.name} has the fields ${fields.join(", ")}: expected a list of the first ones' values in equal, and from and to for the next one`,
       );
+    // Longer texts are ordered by their hashes, so such a range would lose rows.
+    if ([from, to].some((each) => Buffer.byteLength(String(each)) > indexedTextBytesMax))
+      refuse(400, "request.invalid", {
+        detail: `from and to: expected at most ${indexedTextBytesMax} bytes`,
+      });
     const encode = (...bound: unknown[]) =>
       encodeHead(definition, owners, [...equal, ...bound]) ?? ownerPrefix;
     const all = prefixInterval(encode());

@@ -106,7 +106,8 @@ function sealCursor(secret: Uint8Array, key: string): string {
 
 function openCursor(secret: Uint8Array, cursor: string): string {
   try {
-    const bytes = Buffer.from(cursor, "base64url");
+    // From an object with a length, `Buffer.from` would fill the memory in one step that no deadline can interrupt.
+    const bytes = Buffer.from(z.string().parse(cursor), "base64url");
     const nonce = bytes.subarray(0, nonceBytes);
     const decipher = createDecipheriv(algorithm, secret, nonce, { authTagLength: tagBytes });
     decipher.setAuthTag(bytes.subarray(-tagBytes));

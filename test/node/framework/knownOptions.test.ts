@@ -19,3 +19,17 @@ test("a page with a filter that it does not know fails, and does not list all ro
   expect(() => cluster.call("GET /by-owner")).toThrow('has no option "equals"');
   expect(() => cluster.call("GET /by-id")).toThrow('has no option "equal"');
 });
+
+test.each([
+  ["a cursor that is not a string", { cursor: { length: 1e9 } }, "cursor.invalid"],
+  ["a bound that is longer than the ordered part", { to: "x".repeat(513) }, "request.invalid"],
+])("a page refuses %s", (_, body, code) => {
+  const rows = table(row, { indexes: { owner: ["owner"] } });
+  const notes = service("notes", { rows }).query("POST /page", { body: z.any() }, (c) =>
+    c.rows.by.owner.page(c.body),
+  );
+  expect(inMemory([notes]).call("POST /page", { body })).toMatchObject({
+    status: 400,
+    body: { code },
+  });
+});
