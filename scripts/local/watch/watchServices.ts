@@ -133,7 +133,8 @@ async function runTrial(
   // Its whole process group, because the node's checks load the service in a further process.
   if (exitStatus === null) process.kill(-trial.identity.pid, "SIGKILL");
   await trial.exited;
-  if (exitStatus === null) return `the new one has not loaded within ${trialMsMax / 1_000} s`;
+  if (exitStatus === null)
+    return `the new one has not loaded within ${trialMsMax / 1_000} s; save again to retry`;
   if (exitStatus.code === startedExitCode) return null;
   if (exitStatus.code === 0) return "the new one exits or waits forever while it loads";
   const summary = `a trial of the new one ${describeExit(exitStatus)}:`;
