@@ -13,13 +13,13 @@ import { createTransport } from "../../scripts/clusterAccess/transport.ts";
 import { foundryProgram } from "../../scripts/lib/foundry.ts";
 import { rpc } from "../support/anvil.ts";
 import { sharedFolder } from "../support/folders.ts";
-import type { lots } from "../support/services/lots.ts";
+import type { lots } from "../support/services/sealedBids.ts";
 import { patience, waitForNewestVersion } from "./privateData/clients.ts";
 import { useHosts } from "./rollbacks/hosts.ts";
 
 const root = join(import.meta.dirname, "../..");
 const { cluster, listEndpoints, signalAll, copyDisks, startFrom } = useHosts({
-  SERVICES: join(root, "test/support/services/lots.ts"),
+  SERVICES: join(root, "test/support/services/sealedBids.ts"),
   ANCHOR_EVERY_MS: "3600000",
   COLD_START: "all",
 });

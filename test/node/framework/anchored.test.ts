@@ -3,7 +3,7 @@ import { chooseTimerSuffix } from "../../../node/src/framework/chainTimers.ts";
 import { service, table, z } from "../../../node/src/framework/service.ts";
 import { toBytes } from "../../../node/src/store/bytes.ts";
 import { inMemory } from "../../../node/src/testing/inMemory.ts";
-import { lots } from "../../support/services/lots.ts";
+import { lots } from "../../support/services/sealedBids.ts";
 
 const run = () => null;
 const declare = (anchored: unknown) =>

@@ -9,7 +9,7 @@ import { createTestBed, type TestNode, until, useSimulator, type Variables } fro
 
 const simulator = await useSimulator();
 const defaults = {
-  SERVICES: join(import.meta.dirname, "../../../support/services/lots.ts"),
+  SERVICES: join(import.meta.dirname, "../../../support/services/sealedBids.ts"),
   ANCHOR_EVERY_MS: "2592000000",
   CHECKPOINT_MS: "3600000",
 };
@@ -91,7 +91,7 @@ test("12.14 a transaction is not sent before an anchor covers its nonce", async 
 test("an effect waits while its service has no budget, and goes on with any anchor", async () => {
   const { leader, offer, waitFor } = await startCluster(1, {
     APP_ANCHORS_PER_DAY: "1",
-    SERVICES: `${defaults.SERVICES},${defaults.SERVICES.replace("lots.ts", "deeds.ts")}`,
+    SERVICES: `${defaults.SERVICES},${defaults.SERVICES.replace("sealedBids.ts", "deeds.ts")}`,
   });
   await leader.request("POST /draws/a");
   await offer("b", 0);
