@@ -1,17 +1,22 @@
 /** Follows docs/auction.md in Chromium, against root, the gateway and all hosts. The tests continue one history. */
 import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { createTestClient, http, parseAbiItem, parseEther, publicActions } from "viem";
+import { createPublicClient, http, parseAbiItem, parseEther } from "viem";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import packageJson from "../../package.json" with { type: "json" };
 import { buildReservationMs, findBasePort } from "../../scripts/clusterAccess/ports.ts";
 import { localDisks } from "../../scripts/lab/processes/processes.ts";
 import { foundryProgram } from "../../scripts/lib/foundry.ts";
 import { shellWord } from "../../scripts/lib/shellWord.ts";
-import { fetchCluster, readRunningRehearsal } from "../../scripts/local/rehearsal/running.ts";
+import {
+  fetchCluster,
+  openChain,
+  readRunningRehearsal,
+} from "../../scripts/local/rehearsal/running.ts";
 import { launchBrowser, noBrowser } from "../support/browser.ts";
 import { sharedFolder } from "../support/folders.ts";
 import { type Bidder, openBidder } from "./guides/bidder.ts";
+import { openClock, prepareClock } from "./guides/clock/clock.ts";
 import { readGatewayRecord, recordGateway } from "./guides/gatewayRecord.ts";
 import { openTerminal, prepareClone, type Terminal } from "./guides/terminals.ts";
 
@@ -20,6 +25,7 @@ const unused = new Set([...guide.matchAll(/^```sh\n(.*?)^```/gms)].map(([, block
 const folder = sharedFolder();
 const [clone, project] = [join(folder, "clone"), join(folder, "auction-house")];
 const gatewayRecord = join(folder, "gateway");
+const clockOptions = prepareClock(folder).join(" ");
 const connectPort = await findBasePort(1, buildReservationMs);
 const browser = noBrowser ? null : await launchBrowser();
 const terminals: Terminal[] = [];
@@ -69,8 +75,8 @@ async function startRehearsal(): Promise<void> {
   expect(await open(create, clone).ended).toMatch(/ fail 0$/m);
   // A regular anchor would protect the bids even if their command were not anchored.
   const rehearse = take("rehearse").replace("--keep", "--keep ANCHOR_EVERY_MS=3600000");
-  const recorder = `export NODE_OPTIONS=--import=${shellWord(recordGateway(gatewayRecord))}`;
-  const rehearsal = open(`${recorder}\n${rehearse}`);
+  const options = `${clockOptions} --import=${recordGateway(gatewayRecord)}`;
+  const rehearsal = open(`export NODE_OPTIONS=${shellWord(options)}\n${rehearse}`);
   await rehearsal.waitFor(/enter\.sh/);
   [, pageUrl = ""] = await rehearsal.waitFor(/Page: (\S+)\n/);
 }
@@ -130,7 +136,7 @@ async function rollBack(): Promise<void> {
   const trueDisks = localDisks({ savedDir: join(folder, "disks"), nodeDir }, () => undefined);
   const killAll = "npx dstack-cluster fault --no-wait kill all";
   const readStatus = () => run("npx dstack-cluster status --json || true");
-  const chain = openChain();
+  const chain = createChainClient();
 
   await run("npx dstack-cluster fault save all");
   expect(await bid(cy, bids.cy)).toBe("Done");
@@ -138,7 +144,7 @@ async function rollBack(): Promise<void> {
   for (const { number } of members) await trueDisks.save(number);
   await run("npx dstack-cluster fault --no-wait rollback all");
   await expect.poll(readStatus, patience).toContain("before the anchor");
-  await chain.increaseTime({ seconds: lotMinutes * 60 });
+  await openClock(folder, openChain(readRehearsal())).hop(lotMinutes);
   const block = await chain.getBlockNumber();
   await expect.poll(() => chain.getBlockNumber(), patience).toBeGreaterThan(block + 10n);
   expect(await readStatus()).toContain("before the anchor");
@@ -166,11 +172,11 @@ async function proveSale(): Promise<void> {
   await expect(settle(forged)).rejects.toThrow("reverted");
   expect(await settle(proof)).toMatch(/^status +1/m);
   expect(await listPayments()).toHaveLength(1);
-  expect(await openChain().getBalance(seller)).toBe(parseEther(bids.ada));
+  expect(await createChainClient().getBalance(seller)).toBe(parseEther(bids.ada));
 }
 
 async function withdraw(): Promise<void> {
-  const chain = openChain();
+  const chain = createChainClient();
   for (const bidder of [ada, bob, cy]) {
     const rest = parseEther("10") - (bidder === cy ? parseEther(bids.ada) : 0n);
     const before = await chain.getBalance(bidder);
@@ -187,7 +193,7 @@ async function bid(bidder: Bidder, ether: string): Promise<string> {
 }
 
 async function listPayments() {
-  const logs = await openChain().getLogs({ event: paidEvent, fromBlock: 0n, strict: true });
+  const logs = await createChainClient().getLogs({ event: paidEvent, fromBlock: 0n, strict: true });
   return logs.map(({ args }) => ({
     winner: args.winner.toLowerCase(),
     seller: args.seller.toLowerCase(),
@@ -199,9 +205,9 @@ function readRehearsal() {
   return readRunningRehearsal(join(project, "deployment/rehearsal/running.json"));
 }
 
-function openChain() {
+function createChainClient() {
   const transport = http(readRehearsal().rpc);
-  return createTestClient({ mode: "anvil", transport, cacheTime: 0 }).extend(publicActions);
+  return createPublicClient({ transport, cacheTime: 0 });
 }
 
 function take(part: string): string {
@@ -224,5 +230,6 @@ function open(commands: string, cwd = project): Terminal {
 
 /** Runs commands in the rehearsal's workspace. */
 function run(commands: string): Promise<string> {
-  return open(`. deployment/rehearsal/enter.sh\n${commands}`).ended;
+  const onClock = `export NODE_OPTIONS=${shellWord(clockOptions)}`;
+  return open(`. deployment/rehearsal/enter.sh\n${onClock}\n${commands}`).ended;
 }
