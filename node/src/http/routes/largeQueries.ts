@@ -3,7 +3,7 @@
  * exhaust the member's memory. A query's size is known only while it runs: one that turns out to be large without a free
  * place is abandoned, and runs again in its turn.
  */
-import { refuse } from "../../framework/refusal.ts";
+import { unavailable } from "../../framework/refusal.ts";
 import { sizeBudget } from "../../lib/memoryLimit.ts";
 import { overloaded } from "../../runtime/calls/calls.ts";
 import { rangeBytesMax } from "../../stateMachine/limits.ts";
@@ -36,7 +36,7 @@ export async function runInTurnIfLarge<Result>(
       place.wait = budget.acquire(consumer, rangeBytesMax, AbortSignal.timeout(waitMsMax));
       place.wait?.catch(() => undefined);
     }
-    if (place.wait !== null) refuse(503, "query.waiting");
+    if (place.wait !== null) unavailable("query.waiting");
   }
 
   try {

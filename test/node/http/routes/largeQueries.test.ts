@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { service, table, z } from "../../../../node/src/framework/service.ts";
 import { createApp } from "../../../../node/src/http/app.ts";
 import { loneStore } from "../../../support/loneStore.ts";
@@ -25,9 +25,11 @@ async function serveBlobs(count: number, bytes: number) {
       return rows.length;
     });
   const store = loneStore({ nowMs: () => 0 }, [blobs]);
-  const app = createApp({ ...fixture({ store }), services: [blobs] });
+  const options = fixture({ store });
+  const logError = vi.spyOn(options.log, "error");
+  const app = createApp({ ...options, services: [blobs] });
   for (let id = 0; id < count; id += 1) await app.request(`/blobs/${id}`, { method: "PUT" });
-  return { running, get: async (path: string) => (await app.request(path)).json() };
+  return { running, logError, get: async (path: string) => (await app.request(path)).json() };
 }
 
 test("large queries take turns, and a run that had to wait is never the result", async () => {
@@ -35,6 +37,13 @@ test("large queries take turns, and a run that had to wait is never the result",
   const counts = await Promise.all(Array.from({ length: 8 }, () => get("/count")));
   expect(counts).toEqual(counts.map(() => 4));
   expect(running.countMax).toBeLessThanOrEqual(2);
+});
+
+test("a query that waits for its turn does not count as a failure of its service", async () => {
+  const { logError, get } = await serveBlobs(4, 100_000);
+  const tables = await Promise.all(Array.from({ length: 8 }, () => get("/blobs")));
+  expect(tables.map((rows) => Object.keys(Object(rows)).length)).toEqual(tables.map(() => 4));
+  expect(logError).not.toHaveBeenCalled();
 });
 
 test("a watched table above the limit of a query is refused with 413", async () => {
