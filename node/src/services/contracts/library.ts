@@ -19,7 +19,7 @@ import { isEffectPending } from "../../framework/context.ts";
 import { requireSynchronous } from "../../framework/executeCommand.ts";
 import { requireKnownOptions } from "../../framework/knownOptions.ts";
 import { hasPrivateFields } from "../../framework/privateTables.ts";
-import { TemporaryRefusal } from "../../framework/refusal.ts";
+import { refuse } from "../../framework/refusal.ts";
 import {
   type AnyService,
   type Chain,
@@ -134,8 +134,11 @@ export function contract<const ContractAbi extends Abi, Tables extends Fields>(
       requireKnownOptions(`a call of ${name}`, callOptions, ["value", "isRepeatable"]);
       const { value = 0n, isRepeatable = false } = callOptions;
       const to = built.address(context);
-      const detail = `the contract ${name} is not deployed yet: \`doctor\` says why`;
-      if (to === undefined) throw new TemporaryRefusal(503, "contract.undeployed", { detail });
+      const detail = bytecode
+        ? `the contract ${name} is not deployed yet: \`doctor\` says why`
+        : `the contract ${name} has no address on chain ${context.cluster.chainId}: expected one in chains, or bytecode`;
+      // A temporary refusal would hold up a private service's later commands, including the one that records the deployment.
+      if (to === undefined) refuse(409, "contract.undeployed", { detail });
       const values = args as readonly unknown[];
       const item = AbiFunction.fromAbi(abi as Abi, functionName as string, { args: values });
       const data = AbiFunction.encodeData(item, values);

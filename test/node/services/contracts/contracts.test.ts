@@ -1,10 +1,12 @@
 /** Declared contracts, through the API that a service's own tests have. */
 import { parseAbi, zeroAddress } from "viem";
 import { expect, expectTypeOf, test, vi } from "vitest";
+import { readResult, toRequest } from "../../../../node/src/framework/command.ts";
 import { type AnyService, service, table, z } from "../../../../node/src/framework/service.ts";
 import { contract } from "../../../../node/src/services/contracts/library.ts";
 import { events } from "../../../../node/src/services/events/index.ts";
 import { inMemory } from "../../../../node/src/testing/inMemory.ts";
+import { createPrivateCluster } from "../../../support/privateState.ts";
 
 const abi = parseAbi([
   "event Transfer(address indexed from, address indexed to, uint256 value)",
@@ -137,4 +139,20 @@ test.each([
   const context = { transact, ageMs: hours * 3_600_000 };
   await expect(run({ to: ada }, context as never)).rejects.toThrow(`reverted ${count} times`);
   expect(transact).toHaveBeenCalledTimes(count);
+});
+
+test("a call of a contract without an address is refused, and holds up no later command", () => {
+  const shop = service("shop", { notes: table(z.string(), { private: true }) });
+  const token = contract(shop, "token", { abi, chains: { 8453: chains[31337] } });
+  shop
+    .command("POST /pay", (c) => token.call(c, "pay", [ada, 1n]))
+    .command("POST /note", (c) => c.notes.set("a", "b"));
+  // In memory, every contract has an address.
+  const { commit } = createPrivateCluster({ services: [shop] });
+  function call(route: string) {
+    const sender = { caller: null, idempotencyKey: null };
+    return readResult(commit(toRequest(shop, ["call", route, {}, null], sender)).result);
+  }
+  expect(call("POST /pay")).toEqual({ status: 409, body: expect.stringContaining("no address") });
+  expect(call("POST /note").status).toBe(204);
 });
