@@ -28,6 +28,7 @@
 import { z } from "zod";
 import type { LastBackup } from "../../stateMachine/backup/lastBackup.ts";
 import { secretKey } from "../../stateMachine/etcd/rights.ts";
+import { dutyPrefixes } from "../../stateMachine/owners/rowKinds.ts";
 import { type Certified, certifiedShape, hashSchema } from "../proofs/certified.ts";
 
 export const magicPrefix = "dstack-cluster backup ";
@@ -62,13 +63,8 @@ export const frameBytesMax = 8 * 1_024 * 1_024;
 /** The internal keys whose values never leave the enclave. */
 export const withheldKeys: readonly string[] = [secretKey];
 
-/** The internal keys that may be sealed although their names are not secret: stored responses, leases, timers and effects. */
-export const hiddenPrefixes: readonly string[] = [
-  "idempotency/",
-  "lease/record/",
-  "service/timer/",
-  "service/effect/",
-];
+/** The internal keys that may be sealed although their names are not secret: stored responses, leases, and those of duties. */
+export const hiddenPrefixes: readonly string[] = ["idempotency/", "lease/record/", ...dutyPrefixes];
 
 const count = z.int().nonnegative();
 

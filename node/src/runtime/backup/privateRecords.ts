@@ -7,8 +7,8 @@ import { isPrivateOutcome } from "../../stateMachine/idempotency.ts";
 import { mergeProtection } from "../../stateMachine/owners/protection.ts";
 import { protectionKey } from "../../stateMachine/owners/protectionRecord.ts";
 import {
+  dutyPrefixes,
   findOwner,
-  findRowKind,
   findServiceName,
   parsePrivateOwner,
 } from "../../stateMachine/owners/rowKinds.ts";
@@ -84,8 +84,7 @@ function* createDutyFilter(
   }
   const duties = new Map<Bytes, Bytes | null>();
   for (const [index, { key, value }] of system.entries()) {
-    const group = findRowKind("system", key)?.group;
-    if (group === "timers" || group === "effects") duties.set(key, value);
+    if (dutyPrefixes.some((prefix) => key.startsWith(prefix))) duties.set(key, value);
     if (index % selectedAtOnce === 0) yield;
   }
   const stored = system.find(({ key }) => key === protectionKey)?.value ?? null;

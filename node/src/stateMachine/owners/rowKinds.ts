@@ -123,6 +123,11 @@ export const rowKinds: Readonly<Record<SpaceName, readonly RowKind[]>> = {
   ],
 };
 
+/** The internal keys of timers and effects, including an effect's signed transactions. */
+export const dutyPrefixes: readonly string[] = rowKinds.system
+  .filter(({ group }) => group === "timers" || group === "effects")
+  .map(({ prefix }) => prefix);
+
 export function findRowKind(space: SpaceName, key: Bytes): RowKind | null {
   return rowKinds[space].find(({ prefix }) => hasPrefix(key, prefix)) ?? null;
 }

@@ -1,5 +1,8 @@
 import { createHash } from "node:crypto";
 import { expect, test, vi } from "vitest";
+import { readResult, toRequest } from "../../../../node/src/framework/command.ts";
+import type { Command } from "../../../../node/src/framework/commandTypes.ts";
+import { service, table, z } from "../../../../node/src/framework/service.ts";
 import {
   encodeFrame,
   frameKinds,
@@ -125,6 +128,24 @@ test("a cluster with the same key restores private keys with their revisions, le
   expect(listPrivate(next)).toHaveLength(listPrivate(old).length - 1);
   // The restored state can be backed up again.
   await createPrivateCluster().restore(await next.backUp());
+});
+
+test("a private service's payment in progress is sealed, checked and restored", async () => {
+  const payer = service("payer", { accounts: table(z.string(), { private: true }) });
+  const pay = payer.effect("pay", z.null(), async () => null);
+  payer.command("POST /pay", (c) => c.run(pay, null));
+  const old = createPrivateCluster({ services: [payer] });
+  const execute = (command: Command) =>
+    old.commit(toRequest(payer, command, { caller: null, idempotencyKey: null }));
+  const id = JSON.parse(readResult(execute(["call", "POST /pay", {}, null]).result).body);
+  execute(["sent", id, 1, [{ nonce: 0, hash: "0x01", raw: mark } as never]]);
+  const listSent = ({ list }: BackupCluster) =>
+    list("system").flatMap(({ key, value }) => (key.startsWith("service/sent/") ? value : []));
+  expect(listSent(old)).toEqual([expect.stringContaining(mark)]);
+  expect((await old.readBackup()).toString("latin1")).not.toContain(mark);
+  const next = createPrivateCluster({ services: [payer] });
+  await next.restore(await old.backUp());
+  expect(listSent(next)).toEqual(listSent(old));
 });
 
 test("a cluster with another key restores private state only if each cluster names the other", async () => {
