@@ -5,10 +5,10 @@
  * Nothing here or in votes.ts and checkpointTypedData.ts needs Node.js, so web pages and scripts can use these files
  * directly.
  */
+import { secp256k1 } from "@noble/curves/secp256k1.js";
 import { keccak_256 } from "@noble/hashes/sha3.js";
-import { bytesToHex, concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
+import { bytesToHex, concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import { type MemberId, memberId } from "../../consensus/state/ids.ts";
-import { normalizeSignature, recoverHashSigner } from "../../lib/walletSignature.ts";
 import type { Wallet } from "../../runtime/attestation.ts";
 
 /** The contract for which a signature is valid. It is invalid anywhere else. */
@@ -43,9 +43,17 @@ export function signHash(wallet: Wallet, hash: Uint8Array): string {
  * @returns the wallet that signed `hash`; null when the text is not a signature
  */
 export function recoverSigner(hash: Uint8Array, text: string): MemberId | null {
-  if (normalizeSignature(text) !== text.toLowerCase()) return null;
-  const signer = recoverHashSigner(`0x${bytesToHex(hash)}`, text);
-  return signer === null ? null : memberId(signer);
+  if (!/^0x[0-9a-f]{128}1[bc]$/i.test(text)) return null;
+  const bytes = hexToBytes(text.slice(2));
+  try {
+    const signature = secp256k1.Signature.fromBytes(bytes.subarray(0, 64));
+    if (signature.hasHighS()) return null;
+    const publicKey = signature.addRecoveryBit((bytes[64] ?? 0) - 27).recoverPublicKey(hash);
+    const digest = keccak_256(publicKey.toBytes(false).subarray(1));
+    return memberId(`0x${bytesToHex(digest.subarray(12))}`);
+  } catch {
+    return null; // r or s out of range, or no point has that r
+  }
 }
 
 /**
