@@ -230,6 +230,6 @@ function open(commands: string, cwd = project): Terminal {
 
 /** Runs commands in the rehearsal's workspace. */
 function run(commands: string): Promise<string> {
-  const onClock = `export NODE_OPTIONS=${shellWord(clockOptions)}`;
+  const onClock = `export NODE_OPTIONS="$NODE_OPTIONS "${shellWord(clockOptions)}`;
   return open(`. deployment/rehearsal/enter.sh\n${onClock}\n${commands}`).ended;
 }
