@@ -81,7 +81,8 @@ test("a query after a call's path is ignored", async () => {
 });
 
 test("incomplete bodies count towards the limit on incomplete requests", async () => {
-  const { open } = await start({ store: loneStore() });
+  const limits = { headersMs: 300_000, requestMs: 300_000 };
+  const { open } = await start({ store: loneStore() }, { limits });
   const head = "POST /v3/kv/put HTTP/1.1\r\nhost: a\r\ncontent-length: 2500000\r\n\r\n";
   const body = Buffer.alloc(2_400_000);
   const sockets = await Promise.all(Array.from({ length: 30 }, open));
