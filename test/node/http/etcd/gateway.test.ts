@@ -3,6 +3,7 @@ import { Agent, type IncomingMessage, request, ServerResponse } from "node:http"
 import { expect, onTestFinished, test, vi } from "vitest";
 import { term } from "../../../../node/src/consensus/state/ids.ts";
 import { ClusterError } from "../../../../node/src/errors.ts";
+import { httpLimits } from "../../../../node/src/http/server.ts";
 import type { StoreAccess } from "../../../../node/src/runtime/nodeApi.ts";
 import type { CallFault } from "../../../../node/src/runtime/ports.ts";
 import { createReplicated } from "../../../../node/src/runtime/state/replicated.ts";
@@ -81,7 +82,7 @@ test("a query after a call's path is ignored", async () => {
 });
 
 test("incomplete bodies count towards the limit on incomplete requests", async () => {
-  const limits = { headersMs: 300_000, requestMs: 300_000 };
+  const limits = { ...httpLimits, headersMs: 300_000, requestMs: 300_000 };
   const { open } = await start({ store: loneStore() }, { limits });
   const head = "POST /v3/kv/put HTTP/1.1\r\nhost: a\r\ncontent-length: 2500000\r\n\r\n";
   const body = Buffer.alloc(2_400_000);
