@@ -30,8 +30,10 @@ const batchSize = 100;
 const rowsPerStream = 50;
 const rowsPerDuty = 10;
 const pollMs = 50;
+const rowsPerPage = 20;
+const indexedBatchSize = 500;
 
-/** In the order in which they run. Idempotency keys stay in the store, so their loads come last. */
+/** In the order in which they run. Idempotency keys stay in the store, so their loads come late, and a million rows last. */
 export const serviceLoads = {
   write: {
     label: "writes, 64 clients",
@@ -133,6 +135,14 @@ export const serviceLoads = {
     warmUpCount: 1_000,
     open: async (target) => share(write(target, await connectPage(target))),
   },
+  page: {
+    label: "pages of an index, whose growth is cubed",
+    warmUpCount: 3_000,
+    async open(target) {
+      await fillIndexed(target);
+      return repeat(clientCount, () => readPage(target, connect(target)));
+    },
+  },
 } satisfies Readonly<Record<string, ServiceLoad>>;
 
 export type ServiceLoadName = keyof typeof serviceLoads;
@@ -146,6 +156,29 @@ export async function fill(target: Target, table: string): Promise<void> {
     const rows = repeat(count, (offset) => [from + offset, createRow(from + offset)]);
     requireEqual(await send(`POST /${table}`, Object.fromEntries(rows)), count);
   }
+}
+
+/** A million rows exceed a service's default share. */
+async function fillIndexed(target: Target): Promise<void> {
+  const send = connect(target);
+  await send("PUT /@cluster/shares", { owner: "services/lots", limit: 2 ** 30 });
+  for (let from = 0; from < target.indexedSize; from += indexedBatchSize) {
+    const count = Math.min(indexedBatchSize, target.indexedSize - from);
+    requireEqual(await send("POST /lots", { from, count }), count);
+  }
+}
+
+/** Reads a page from a random place, in a random order. */
+function readPage({ indexedSize }: Target, send: Send): Call {
+  return async () => {
+    const first = randomInt(indexedSize);
+    const isAscending = randomInt(2) === 0;
+    const path = isAscending ? `asc/${first}` : `desc/${first + 1}`;
+    const { rows } = Object(await send(`GET /lots/${path}`));
+    requireEqual(rows[0]?.row.ends, first);
+    requireEqual(rows.length, Math.min(rowsPerPage, isAscending ? indexedSize - first : first + 1));
+    return 1;
+  };
 }
 
 /** Replaces a row, so the table keeps its size. */

@@ -40,6 +40,8 @@ export type ServiceFigures = {
 };
 
 const usualRows = 5_000;
+/** By default, pages come from a thousand rows and from this many. */
+const indexedRowsMax = 1_000_000;
 const environment = {
   SERVICES: fileURLToPath(new URL("./seats.ts", import.meta.url)),
   PUBLIC_ROUTES: "open",
@@ -135,9 +137,10 @@ async function startSides(
     signal.throwIfAborted();
     const { chainId, contract } = cluster.deployment;
     const chain = { chainId, contract, rpc: cluster.rpcUrl, endpoints: system.urls };
+    const indexedSize = Math.min(Math.ceil(rows / 5) * (size / rows) ** 3, indexedRowsMax);
     function locate(leader: number) {
       const publicUrl = `http://${host}:${getNodePorts(basePort, leader + 1).public}`;
-      return { url: system.urls[leader] ?? "", publicUrl, size, chain };
+      return { url: system.urls[leader] ?? "", publicUrl, size, indexedSize, chain };
     }
     return { name, system, locate };
   }

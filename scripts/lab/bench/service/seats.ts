@@ -63,3 +63,18 @@ export const notes = service("notes", { notes: table(reservation, { private: tru
     c.notes.set(c.params.seat, c.body);
     return c.body;
   });
+
+export const lots = service("lots", {
+  lots: table(z.object({ ends: z.int() }), { indexes: { ends: ["ends"] } }),
+})
+  .command("POST /lots", { body: batch.extend({ from: z.int() }) }, ({ lots, body }) => {
+    for (let ends = body.from; ends < body.from + body.count; ends++)
+      lots.set(String(ends), { ends });
+    return body.count;
+  })
+  .query("GET /lots/:order/:bound", ({ lots, params }) => {
+    const bound = Number(params.bound);
+    return lots.by.ends.page(
+      params.order === "asc" ? { from: bound } : { to: bound, order: "desc" },
+    );
+  });

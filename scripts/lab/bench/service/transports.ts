@@ -12,6 +12,8 @@ export type Target = {
   readonly publicUrl: string;
   /** The rows of the table. Other amounts are derived from it. */
   readonly size: number;
+  /** The rows of the table with an index. */
+  readonly indexedSize: number;
   readonly chain: Domain & { readonly rpc: string; readonly endpoints: readonly string[] };
   /** Aborted when the load ends, which closes its connections. */
   readonly signal: AbortSignal;

@@ -16,7 +16,7 @@ async function callOnce(name: keyof typeof serviceLoads, status: number, body: o
   });
   const url = `http://127.0.0.1:${await listen(server, "127.0.0.1")}`;
   const chain = { chainId: 1, contract: `0x${"1".repeat(40)}`, rpc: url, endpoints: [] };
-  const target = { url, publicUrl: url, size: 1, chain, signal: ended.signal };
+  const target = { url, publicUrl: url, size: 1, indexedSize: 1, chain, signal: ended.signal };
   const [call] = await serviceLoads[name].open(target);
   return await call?.();
 }
