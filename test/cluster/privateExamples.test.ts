@@ -83,7 +83,7 @@ test("both examples keep root out, and survive a new password, a killed leader a
   expect(await waitForHash([restored])).toBe(hash);
   await expect.poll(restored.read).toContain("signed report");
   expect(parseReports(restored.read())[0]).toBeGreaterThan(Math.max(...listReports()));
-  expect(await run(findBlock("guesses"))).toBe('{"secret":"swordfish"}');
+  expect(JSON.parse(await run(findBlock("guesses")))).toEqual({ secret: "swordfish" });
   for (const read of reads) {
     await expect(run(read.replace(":first", ":second"))).rejects.toThrow("permission denied");
   }
