@@ -14,6 +14,7 @@ import {
   withExternalAuth,
 } from "../../node/src/stateMachine/etcd/rights.ts";
 import type { Handlers } from "../../node/src/stateMachine/handlerTypes.ts";
+import type { DeclaredProtection } from "../../node/src/stateMachine/owners/protection.ts";
 import { encodeRequest } from "../../node/src/stateMachine/request.ts";
 import { finish } from "../../node/src/store/steps.ts";
 import type { ValueWriter } from "../../node/src/store/storedValues.ts";
@@ -47,6 +48,7 @@ export function loneStore(
     readonly quotaBytes?: number;
     readonly handlers?: Handlers;
     readonly nowMs?: () => number;
+    readonly protection?: DeclaredProtection;
     readonly values?: ValueWriter;
   } = {},
   others: readonly AnyService[] | null = null,

@@ -1,6 +1,7 @@
 /** Watched tables as server-sent events: who gets which changes, and what they cost. */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { declareProtection } from "../../../../node/src/framework/protection.ts";
 import { service, table, z } from "../../../../node/src/framework/service.ts";
 import { createApp } from "../../../../node/src/http/app.ts";
 import type { NodeApi } from "../../../../node/src/runtime/nodeApi.ts";
@@ -72,7 +73,7 @@ function setUp({
   const probe: Probe = { handlers: 0, rows: 0 };
   const clock = { nowMs: 0 };
   const services = [createChat(probe, isPrivate)];
-  const store = loneStore({}, services);
+  const store = loneStore({ protection: declareProtection(services) }, services);
   const app = createApp({
     ...fixture({ store, timeMs: () => clock.nowMs, ...overrides }),
     services,
