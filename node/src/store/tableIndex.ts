@@ -20,11 +20,11 @@ export type TableIndex = {
   /** Identifies the code that computes the entries. */
   readonly declaration: object;
   readonly indexCount: number;
-  /** What the entries of all rows need, whether or not they are built yet. */
+  /** The memory that the entries of all rows need, whether or not they are built yet. */
   neededBytes: number;
   /** While this is set, the entries are not built. */
   isOversized: boolean;
-  /** What the entries count for in the memory quota. */
+  /** The bytes with which the entries count in the memory quota. */
   readonly bytes: number;
   /** Grows whenever a row changes. */
   changeCount: number;
@@ -102,7 +102,7 @@ function weighEntries({ indexCount }: TableIndex, key: Bytes, valueBytes: number
   return indexCount * (entryBytes + key.length + Math.min(valueBytes, indexedTextBytesMax));
 }
 
-/** What a row with this key counts for in addition to itself. */
+/** The bytes that the index entries of a row with this key add to the quota. */
 export function measureEntries(
   indexes: readonly TableIndex[],
   key: Bytes,

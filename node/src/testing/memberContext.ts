@@ -1,4 +1,4 @@
-/** What a service's daemons get at a member of an in-memory cluster. */
+/** The context of a service's daemons at a member of an in-memory cluster. */
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { signText } from "../chain/signed/signatures.ts";

@@ -1,4 +1,4 @@
-/** What a service's image has of its project. The image's build, the rehearsal and `deploy` follow the same rules. */
+/** Selects the files of a project that its service's image gets. The image's build, the rehearsal and `deploy` follow the same rules. */
 import { existsSync, globSync, readdirSync, realpathSync, rmSync } from "node:fs";
 import { cp, mkdir, rm, symlink } from "node:fs/promises";
 import { createRequire } from "node:module";

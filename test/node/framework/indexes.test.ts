@@ -176,7 +176,7 @@ describe("a cursor", () => {
     ["GET /lots", "desc", ["de", "ab", "c"]],
     ["GET /ids", "asc", ["ab", "cd", "e"]],
     ["GET /ids", "desc", ["ed", "cb", "a"]],
-  ])("of %s in the order %s goes on after its row is deleted", (route, direction, pages) => {
+  ])("goes on after its row is deleted, for %s in the order %s", (route, direction, pages) => {
     const { put, read, listIds } = createHouse();
     const query = { order: direction, limit: 2, cursor: undefined };
     for (const page of pages) {
@@ -187,7 +187,7 @@ describe("a cursor", () => {
     expect(query.cursor).toBeNull();
   });
 
-  test("of version 1 goes on after its row", () => {
+  test("goes on after its row if it has version 1", () => {
     const cursor =
       "3M0fbR5Cskrwh2w11JMNeByGo2iIilQuBN_ls3cxNxUvguNMcnyYpn89L5ob_S4pKKkv5zysAzextXQvtOHD8TiLyrO1fF_xpGgzIlFzvNsOiZv6qR707N0-eHA";
     expect(createHouse().listIds("GET /ids", { cursor })).toBe("cde");

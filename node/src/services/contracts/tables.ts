@@ -40,7 +40,7 @@ export type ContractTables = Pick<
 > &
   Partial<Pick<QueryContext<typeof onChain, unknown, unknown>, "chainHandlers" | "chainEvents">>;
 
-/** What the service's code says about a contract. */
+/** A contract as the code of its service declares it. */
 export type Declared = {
   readonly service: string;
   readonly name: string;
