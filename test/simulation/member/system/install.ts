@@ -21,6 +21,8 @@ const replacedInStorage: Readonly<Record<string, string>> = {
   "./lock.ts": "lock.ts",
 };
 
+const drawingMaskKeys = new Set(["storage/mask.ts", "storage/digest.ts"]);
+
 /** Cleaning leaves this much alone. */
 export const wasteBytesMin = 2_048;
 
@@ -83,7 +85,7 @@ export function installSimulatedSystem(removed: Fix | null): void {
     resolve(specifier, context, next) {
       const file = pathInSources(context.parentURL ?? "");
       if (file === null) return next(specifier, context);
-      if (file === "storage/mask.ts" && specifier === "node:crypto")
+      if (drawingMaskKeys.has(file) && specifier === "node:crypto")
         return next(new URL("maskCrypto.ts", import.meta.url).href, context);
       const isStorage = file.startsWith("storage/") || file === "lib/folder.ts";
       const replacement = (isStorage ? replacedInStorage : replacedEverywhere)[specifier];

@@ -1,8 +1,13 @@
-/** Replaces `node:crypto` for the masks of files. Their keys decide nothing in a run, so they use none of the seed's numbers. */
-import crypto from "node:crypto";
+/**
+ * Replaces `node:crypto` for the masks of files. Their keys decide nothing in a run, and some come from a batch that
+ * outlives it, so they use none of the seed's numbers.
+ */
+export { createCipheriv, hash } from "node:crypto";
 
-export const { createCipheriv } = crypto;
+export function randomFillSync(bytes: Buffer): Buffer {
+  return bytes.fill(1);
+}
 
 export function randomBytes(length: number): Buffer {
-  return Buffer.alloc(length, 1);
+  return randomFillSync(Buffer.alloc(length));
 }
