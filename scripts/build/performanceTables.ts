@@ -1,5 +1,5 @@
 /**
- * Generates the tables of the pages on performance and gas. The figures come from the `bench` reports in
+ * Generates the tables of the page on performance and gas. The figures come from the `bench` reports in
  * docs/benchmarks, and from the gas that the contracts' tests measured.
  */
 import type { AnchoredRow } from "../lab/bench/anchored/measure.ts";
@@ -57,8 +57,8 @@ type ScaleRow = {
 
 export function generatePerformancePages(): Pages {
   return new Map([
-    fillPage("docs/performance.md", addOrigins(createPerformanceSections())),
-    fillPage("docs/reference/gas.md", {
+    fillPage("docs/reference/performance.md", {
+      ...addOrigins(createPerformanceSections()),
       "membership-gas": membershipGasTable(),
       "other-gas": otherGasTable(),
     }),

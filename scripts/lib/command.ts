@@ -93,7 +93,6 @@ class StrictCommand extends Command {
 }
 
 const exampleWidth = 44;
-const declarations = new WeakMap<Command, Required<CommandHelp>>();
 
 export function newCommand({
   name,
@@ -118,9 +117,7 @@ export function newCommand({
   const captureHelp = (text: string) => {
     help += text;
   };
-  const command = new StrictCommand(`dstack-cluster ${name}`);
-  declarations.set(command, { name, description, examples, notes, exitMeanings });
-  return command
+  return new StrictCommand(`dstack-cluster ${name}`)
     .description(description)
     .option(jsonFlag, "print one JSON document, even on failure")
     .helpOption("-h, --help", "show this help")
@@ -155,11 +152,6 @@ function describeOption(option: Option): string {
   return option.optional && presetArg !== undefined
     ? `${text} (without a value: ${presetArg})`
     : text;
-}
-
-/** @returns the texts that `newCommand` was given; undefined for an ordinary subcommand */
-export function findCommandHelp(command: Command): Required<CommandHelp> | undefined {
-  return declarations.get(command);
 }
 
 const jsonFlag = "--json";

@@ -2,7 +2,7 @@
 import { updatePages } from "./files.ts";
 import { generatePages } from "./pages.ts";
 
-const pages = await generatePages();
+const pages = generatePages();
 for (const path of await updatePages(pages))
   console.log(`${pages.has(path) ? "Wrote" : "Removed"} ${path}`);
 console.log(`All ${pages.size} generated pages are up to date.`);

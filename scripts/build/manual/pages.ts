@@ -1,17 +1,15 @@
 /** Lists the generators of the manual's pages. */
 import { generatePerformancePages } from "../performanceTables.ts";
 import { generateAlertsPage } from "./alerts.ts";
-import { generateCommandPages } from "./commands.ts";
+import { generateCommandIndex } from "./commands.ts";
 import type { Pages } from "./files.ts";
 import { generateLlmsText } from "./llms.ts";
 import { generateMetricsPage } from "./metrics.ts";
 import { generateRoutesPage } from "./routes.ts";
 import { generateVariablePages } from "./variables.ts";
 
-type Generator = () => Pages | Promise<Pages>;
-
-const generators: readonly Generator[] = [
-  generateCommandPages,
+const generators: readonly (() => Pages)[] = [
+  generateCommandIndex,
   generateVariablePages,
   generateMetricsPage,
   generateAlertsPage,
@@ -19,8 +17,7 @@ const generators: readonly Generator[] = [
   generatePerformancePages,
 ];
 
-export async function generatePages(): Promise<Pages> {
-  const results = await Promise.all(generators.map((generate) => generate()));
-  const generated = new Map(results.flatMap((pages) => [...pages]));
+export function generatePages(): Pages {
+  const generated = new Map(generators.flatMap((generate) => [...generate()]));
   return new Map([...generated, ...generateLlmsText(generated)]);
 }
