@@ -1,4 +1,4 @@
-# `docker compose up` from here: three nodes on this machine. See docs/local-cluster.md.
+# `docker compose up` from here: three nodes on this machine. See docs/start/local-cluster.md.
 name: dstack-cluster
 include:
   - path:

@@ -1,9 +1,9 @@
 # One node in one dstack CVM: this file is the `docker_compose_file` of its app-compose.json, the
-# same text for every member, so that all have one compose hash. See docs/dstack.md.
+# same text for every member, so that all have one compose hash. See docs/deploy/phala.md.
 #
 # All that decides whom a node believes stands here: `dstack-cluster app-compose` writes a cluster's values
 # into it. Only what differs from member to member, or is secret, comes as encrypted environment, which
-# the host can replace: see docs/security.md.
+# the host can replace: see docs/security/README.md.
 
 services:
   node:
@@ -18,9 +18,9 @@ services:
     cap_add: [DAC_OVERRIDE]
     security_opt: ["no-new-privileges:true"]
     tmpfs: ["/tmp:size=64m"]
-    # The store's memory quota follows this limit, or else the CVM's memory: see docs/store.md.
+    # The store's memory quota follows this limit, or else the CVM's memory: see docs/operate/capacity.md.
     # mem_limit: NODE_MEMORY_LIMIT
-    # "" is unset: the node's own default, as docs/configuration.md has it.
+    # "" is unset: the node's own default, as docs/reference/configuration.md has it.
     environment:
       # Each member's own, from its host. By default dstack's gateway leads there, under GATEWAY_DOMAIN; the
       # node fills in its own instance id.
@@ -57,10 +57,10 @@ services:
       # The public keys of age to which backups are encrypted. Without one, the cluster cannot be backed up.
       BACKUP_RECIPIENTS: ""
       # Standby clusters that may restore private state, and old ones whose private state this one may restore.
-      # Whoever has the key of a recipient can read all private state. See docs/private-state.md.
+      # Whoever has the key of a recipient can read all private state. See docs/build/private-state.md.
       PRIVATE_BACKUP_RECIPIENTS: ""
       PRIVATE_BACKUP_SIGNERS: ""
-      # "s3://bucket/prefix": the members write backups there by a schedule. See docs/backup.md.
+      # "s3://bucket/prefix": the members write backups there by a schedule. See docs/operate/backup.md.
       BACKUP_S3_URL: ""
       BACKUP_S3_ENDPOINT: ""
       BACKUP_S3_REGION: "us-east-1"
@@ -94,7 +94,7 @@ services:
       CAPACITY_MEMORY_MB: ""
       # "/var/run/docker.sock": runs deployments on this CVM's engine. It takes the mount below as well.
       DOCKER_SOCKET: ""
-      # Ports of other services in this file, which those of the other members may reach: see docs/ports.md.
+      # Ports of other services in this file, which those of the other members may reach: see docs/optional/ports.md.
       SHARED_PORTS: ""
       SHARED_PORTS_NETWORK: ""
       SHARED_PORTS_FILE: ""
@@ -138,7 +138,7 @@ services:
       DATA_DIR: "/data"
       LOG_DIR: ""
       DSTACK_SIMULATOR_ENDPOINT: ""
-      # Makes the wallet this member's own: see docs/security.md.
+      # Makes the wallet this member's own: see docs/security/README.md.
       WALLET_SECRET: "/keys/wallet"
       TLS_CERT: ""
       TLS_KEY: ""

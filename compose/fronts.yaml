@@ -1,4 +1,4 @@
-# With workloads.yaml: lets deployments have ports in front (`run --front`, `--uses`). See docs/ports.md.
+# With workloads.yaml: lets deployments have ports in front (`run --front`, `--uses`). See docs/optional/ports.md.
 #
 #   docker compose -f compose.yaml -f compose/workloads.yaml -f compose/fronts.yaml up --build --wait
 #

@@ -1,4 +1,4 @@
-# Gives the nodes one PostgreSQL as their DATABASE_URL, for queries of jobs and events in SQL: see docs/reference/jobs.md.
+# Gives the nodes one PostgreSQL as their DATABASE_URL, for queries of jobs and events in SQL: see docs/optional/jobs.md.
 #
 #   docker compose -f compose.yaml -f compose/mirror.yaml up --build --wait
 #   docker compose -f compose.yaml -f compose/mirror.yaml exec mirror psql -c 'TABLE dstack_cluster.jobs'

@@ -1,4 +1,4 @@
-# PostgreSQL that survives the loss of a machine: see docs/postgres.md.
+# PostgreSQL that survives the loss of a machine: see docs/optional/postgres-and-kubernetes.md#postgresql-on-the-members.
 #
 #   docker compose -f compose.yaml -f compose/postgres.yaml up --build --wait
 #

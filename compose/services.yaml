@@ -2,7 +2,7 @@
 #
 #   SERVICES=toggles.ts docker compose up
 #
-# The path is relative to the project's root folder. See docs/services.md.
+# The path is relative to the project's root folder. See docs/build/first-service.md.
 
 x-with-services: &with-services
   environment:

@@ -2,7 +2,7 @@
 #
 #   docker compose -f compose.yaml -f compose/workloads.yaml up --build --wait
 #
-# Access to an engine's socket gives root on its machine: see docs/security/containers.md.
+# Access to an engine's socket gives root on its machine: see docs/optional/containers.md#security.
 
 x-node: &node
   # As in compose/dstack.yaml: the socket belongs to root, the data's folder to the image's own user.

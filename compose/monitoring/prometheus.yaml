@@ -1,5 +1,5 @@
 # Prometheus for a cluster of `docker compose up`. For members with TLS, as on dstack, replace `static_configs` as
-# docs/monitoring.md describes.
+# docs/operate/monitoring.md describes.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s

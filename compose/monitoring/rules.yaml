@@ -60,7 +60,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is not connected to a leader"
           description: Its /health and /status report what it is waiting for.
-      # The cluster does not start because [disks have lost data](docs/recover.md#disks-have-lost-data).
+      # The cluster does not start because [disks have lost data](docs/operate/recover.md#disks-have-lost-data).
       - alert: DamagedDisksBlockStart
         expr: max by (job) (dstack_cluster_blocking_damaged_disks) > 0
         for: 30s
@@ -132,7 +132,7 @@ groups:
         annotations:
           summary: The last backup is {{ $value | humanizeDuration }} old
           description: Run `dstack-cluster backup`. If backups are scheduled, `backup.failure` in each member's /status gives the cause.
-      # The newest backup [lacks values or uploaded files](docs/reference/backups.md#incomplete-backups).
+      # The newest backup [lacks values or uploaded files](docs/operate/backup.md#incomplete-backups).
       - alert: BackupIncomplete
         expr: max by (job) (dstack_cluster_backup_incomplete) == 1
         for: 5m
@@ -140,7 +140,7 @@ groups:
         annotations:
           summary: The newest backup lacks values or uploaded files
           description: Start all members, and back up again. `dstack-cluster backup` names what is still missing.
-      # Old [scheduled backups](docs/reference/s3.md#names-and-pruning) could not be deleted.
+      # Old [scheduled backups](docs/operate/backup.md#names-and-pruning) could not be deleted.
       - alert: BackupsNotPruned
         expr: max by (job) (dstack_cluster_backup_pruning_failed) == 1
         for: 5m
@@ -190,7 +190,7 @@ groups:
         annotations:
           summary: The event loop of {{ $labels.instance }} is delayed by {{ $value | humanizeDuration }}
           description: It lacks processor time, or is blocked. A leader that is silent for SUSPECT_AFTER_MS is replaced.
-      # A machine's clock is [wrong](docs/reference/health.md#detecting-a-wrong-clock) by more than a minute.
+      # A machine's clock is [wrong](docs/operate/troubleshooting.md#a-clock-is-wrong) by more than a minute.
       - alert: ClockWrong
         expr: abs(dstack_cluster_clock_offset_seconds) > 60
         for: 1m
@@ -198,7 +198,7 @@ groups:
         annotations:
           summary: "The clock of {{ $labels.instance }} is off by {{ $value | humanizeDuration }}"
           description: /health?verbose shows which time source disagrees. Fix the machine's time source before you restart the node.
-      # The store has reached 80 % of [its quota](docs/reference/capacity.md#quotas).
+      # The store has reached 80 % of [its quota](docs/operate/capacity.md#quotas).
       - alert: StoreNearlyFull
         expr: etcd_mvcc_db_total_size_in_use_in_bytes / etcd_server_quota_backend_bytes > 0.8
         for: 5m
@@ -206,7 +206,7 @@ groups:
         annotations:
           summary: The store at {{ $labels.instance }} is at {{ $value | humanizePercentage }} of its quota
           description: Above the quota, writes are refused (NOSPACE). Delete keys, or give the nodes more memory or disk.
-      # The app or service in the label `owner` has used 80 % of [its share of the store](docs/reference/capacity.md#what-clients-can-store).
+      # The app or service in the label `owner` has used 80 % of [its share of the store](docs/operate/capacity.md#shares).
       - alert: ShareNearlyFull
         expr: max by (owner) (dstack_cluster_store_share_bytes / clamp_min(dstack_cluster_store_share_quota_bytes, 1)) > 0.8
         for: 1m
@@ -214,7 +214,7 @@ groups:
         annotations:
           summary: "{{ $labels.owner }} has used {{ $value | humanizePercentage }} of its share of the store"
           description: At its share, only this owner's writes are refused. The command dstack-cluster shares shows what it stores, and raises the share.
-      # Callers without a login have used 70 % of [their share of the store](docs/reference/capacity.md#what-clients-can-store). Their writes
+      # Callers without a login have used 70 % of [their share of the store](docs/operate/capacity.md#shares). Their writes
       # are refused at 75 %.
       - alert: AnonymousShareFull
         expr: dstack_cluster_store_anonymous_bytes / dstack_cluster_store_anonymous_quota_bytes > 0.7 and etcd_server_is_leader == 1
@@ -223,7 +223,7 @@ groups:
         annotations:
           summary: Callers without a login have nearly used up their share of the store
           description: Visitors and new workers may be refused. Free the share with POST /@cluster/reclaim, or raise STORE_ANONYMOUS_QUOTA.
-      # An effect of a service was started more than five minutes ago, and [keeps failing](docs/reference/health.md#failing-effects).
+      # An effect of a service was started more than five minutes ago, and [keeps failing](docs/operate/troubleshooting.md#an-effect-keeps-failing).
       - alert: EffectFailing
         expr: max by (service, effect) (dstack_cluster_effects_failing_age_seconds) > 300
         for: 1m
@@ -231,7 +231,7 @@ groups:
         annotations:
           summary: The effect {{ $labels.effect }} of the service {{ $labels.service }} keeps failing
           description: The command dstack-cluster effects shows its last error, and the balance of the service's wallet.
-      # A route, a timer or a handler of a service [has failed](docs/reference/health.md#failing-services) at some member.
+      # A route, a timer or a handler of a service [has failed](docs/operate/troubleshooting.md#a-service-fails) at some member.
       - alert: ServiceFailing
         expr: sum by (service, what) (dstack_cluster_service_failing) > 0
         for: 5m
@@ -239,21 +239,21 @@ groups:
         annotations:
           summary: "The service {{ $labels.service }} fails in {{ $labels.what }}"
           description: The command dstack-cluster doctor names the member, whose log has the error.
-      # The store has reached [its quota](docs/reference/capacity.md#quotas), or most disks are nearly full.
+      # The store has reached [its quota](docs/operate/capacity.md#quotas), or most disks are nearly full.
       - alert: StoreFull
         expr: (etcd_mvcc_db_total_size_in_use_in_bytes > etcd_server_quota_backend_bytes or dstack_cluster_store_full == 1) and etcd_server_is_leader == 1
         labels: { severity: critical }
         annotations:
           summary: The store at the leader {{ $labels.instance }} is full, so puts fail
           description: Delete keys, or give the nodes more memory or disk. Puts then work again by themselves.
-      # A disk has [damaged values](docs/troubleshooting.md#values-are-damaged-or-lost).
+      # A disk has [damaged values](docs/operate/troubleshooting.md#values-are-damaged-or-lost).
       - alert: ValuesDamaged
         expr: increase(dstack_cluster_values_damaged_total[1h]) > 0
         labels: { severity: warning }
         annotations:
           summary: The disk of {{ $labels.instance }} has damaged values
           description: The node fetches them from the other members. Its log names the files. Replace the disk if it recurs.
-      # No member can supply an intact copy of [damaged values](docs/troubleshooting.md#values-are-damaged-or-lost).
+      # No member can supply an intact copy of [damaged values](docs/operate/troubleshooting.md#values-are-damaged-or-lost).
       - alert: ValuesUnavailable
         expr: dstack_cluster_values_unavailable > 0
         for: 1m
@@ -261,7 +261,7 @@ groups:
         annotations:
           summary: No member supplies the values that are damaged at {{ $labels.instance }}
           description: Reads of them fail there. Start the other members. If no copy is left, overwrite or delete those keys, and compact.
-      # A member has [unchecked values](docs/reference/storage.md#background-checks), or has finished no check for a day.
+      # A member has [unchecked values](docs/operate/capacity.md#the-store-on-disk), or has finished no check for a day.
       - alert: ValuesUnchecked
         expr: dstack_cluster_values_unchecked_bytes > 0 or dstack_cluster_store_check_age_seconds > 86400
         for: 15m
@@ -279,7 +279,7 @@ groups:
 
   - name: trust
     rules:
-      # A [grace period](docs/reference/health.md#deadlines) for the chain, for collateral or for Intel's updates is running, and ends
+      # A [grace period](docs/operate/monitoring.md#deadlines) for the chain, for collateral or for Intel's updates is running, and ends
       # within 15 days.
       - alert: ServiceEndsSoon
         # A healthy member has no such series, so one limit suits a grace period of any length.
@@ -314,7 +314,7 @@ groups:
         annotations:
           summary: Members have run different code for a day
           description: "`dstack-cluster doctor` names who is behind. A holder runs `git pull` and `join --vmm`, or the owner evicts it with `deploy --prune`."
-      # The [certificate in `TLS_CERT`](docs/reference/access.md#an-ordinary-certificate) expires within a week. Lower this limit if your
+      # The [certificate in `TLS_CERT`](docs/build/connect.md#an-ordinary-certificate) expires within a week. Lower this limit if your
       # certificates are short-lived.
       - alert: CertificateExpiring
         expr: dstack_cluster_certificate_remaining_seconds < 7 * 86400
@@ -323,7 +323,7 @@ groups:
         annotations:
           summary: The certificate of {{ $labels.instance }} has less than a week left
           description: Renew the files TLS_CERT and TLS_KEY. If you have, the node's log says why it cannot use them.
-      # An [authority in `CLIENT_CA`](docs/access.md#replace-an-authority) expires within 30 days.
+      # An [authority in `CLIENT_CA`](docs/build/users.md#replace-an-authority) expires within 30 days.
       - alert: ClientAuthorityExpiring
         expr: dstack_cluster_client_ca_remaining_seconds < 30 * 86400
         for: 5m
@@ -332,7 +332,7 @@ groups:
           summary: An authority in CLIENT_CA at {{ $labels.instance }} has less than 30 days left
           description: Add its successor, issue new client certificates, and then remove it.
       # A node has not read the chain for five minutes. It restarts only if [a quorum of the others confirms its
-      # view](docs/reference/elections.md#restarts-without-the-chain).
+      # view](docs/start/concepts.md#restarts-without-the-chain).
       - alert: ChainOutOfSight
         expr: dstack_cluster_chain_age_seconds > 300
         for: 2m
@@ -340,7 +340,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} last read the contract {{ $value | humanizeDuration }} ago"
           description: It sees no changes of members or revocations, and refuses apps after CHAIN_GRACE_MS. Check its RPC endpoints.
-      # The contract has [not recorded the leader](docs/reference/elections.md#leaders-that-are-not-recorded-yet) for five minutes.
+      # The contract has [not recorded the leader](docs/start/concepts.md#leaders-that-are-not-recorded-yet) for five minutes.
       - alert: LeaderNotRecorded
         expr: dstack_cluster_leader_unrecorded_seconds > 300
         labels: { severity: warning }

@@ -1,4 +1,4 @@
-# PostgreSQL under Patroni, as one member's database: see docs/postgres.md.
+# PostgreSQL under Patroni, as one member's database: see docs/optional/postgres-and-kubernetes.md#postgresql-on-the-members.
 FROM debian:bookworm-slim
 # Patroni makes the database, so the package must not.
 RUN apt-get update && \

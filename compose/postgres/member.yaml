@@ -1,5 +1,5 @@
 # What runs beside the node on each machine: `deploy --with` takes this file for CVMs, and ../postgres.yaml has it three
-# times on one engine. All services of a machine share its network, and so 127.0.0.1. See docs/postgres.md.
+# times on one engine. All services of a machine share its network, and so 127.0.0.1. See docs/optional/postgres-and-kubernetes.md#postgresql-on-the-members.
 
 x-postgres: &postgres
   # For CVMs: push the image of this folder, and write its name@sha256:… here.

@@ -45,7 +45,7 @@ export function command(): Command {
       "Has dstack's KMS derive new keys for the cluster, after its keys may have leaked. Run `start`, replace each " +
       "member with a new CVM, and run `finish`. Without a step, it shows what remains to be done.",
     notes:
-      "Read docs/kms-rotation.md first. Remove the code, OS image or device that leaked before you start.",
+      "Read docs/operate/rotate-keys.md first. Remove the code, OS image or device that leaked before you start.",
     examples: [
       ["rotate-app-key start --contract 0x… --account me", "starts the next app epoch"],
       ["rotate-app-key --contract 0x…", "lists the members that have old keys"],
@@ -87,7 +87,7 @@ export async function main(args: readonly string[]): Promise<Result> {
 async function findProviderProblem({ dir, contract }: Options): Promise<string | null> {
   const saved = contract === undefined ? null : await readDeployment(dir);
   if (saved?.hosting?.provider !== "phala" || saved.contract !== contract) return null;
-  return `${phalaEpochProblem}: move to a new contract instead, as docs/move.md describes`;
+  return `${phalaEpochProblem}: move to a new contract instead, as docs/operate/migrate.md describes`;
 }
 
 /** @returns why the epochs are not confirmed; null if they are, or if this is the local cluster */

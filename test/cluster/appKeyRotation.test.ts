@@ -1,4 +1,4 @@
-/** A cluster moves to a new app key by the steps of docs/kms-rotation.md. The tests run in order, on one cluster. */
+/** A cluster moves to a new app key by the steps of docs/operate/rotate-keys.md. The tests run in order, on one cluster. */
 import { expect, test } from "vitest";
 import { readSavedKeys } from "../../node/src/tee/own/savedKeys.ts";
 import {

@@ -1,4 +1,4 @@
-/** Follows docs/auction.md in Chromium, against root, the gateway and all hosts. The tests continue one history. */
+/** Follows docs/build/contracts.md#example-a-sealed-bid-auction in Chromium, against root, the gateway and all hosts. The tests continue one history. */
 import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { createPublicClient, http, parseAbiItem, parseEther } from "viem";
@@ -20,7 +20,7 @@ import { openClock, prepareClock } from "./guides/clock/clock.ts";
 import { readGatewayRecord, recordGateway } from "./guides/gatewayRecord.ts";
 import { openTerminal, prepareClone, type Terminal } from "./guides/terminals.ts";
 
-const guide = readFileSync("docs/auction.md", "utf8");
+const guide = readFileSync("docs/build/contracts.md", "utf8");
 const unused = new Set([...guide.matchAll(/^```sh\n(.*?)^```/gms)].map(([, block = ""]) => block));
 const folder = sharedFolder();
 const [clone, project] = [join(folder, "clone"), join(folder, "auction-house")];

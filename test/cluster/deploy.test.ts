@@ -1,5 +1,5 @@
 /**
- * From a release to three members on dstack, command by command, as in docs/deploy-by-hand.md. The chain, the contracts, the
+ * From a release to three members on dstack, command by command, as in docs/deploy/by-hand.md. The chain, the contracts, the
  * nodes and all commands are real. A simulator replaces the machines, and our own contract replaces dstack's KMS.
  */
 

@@ -1,6 +1,6 @@
 /**
- * Follows docs/services.md and docs/pages.md as printed, from a packed package and outside the checkout. The rehearsal
- * stands in for the cloud. `test/containers/serviceImage.test.ts` builds the real image.
+ * Follows docs/build/first-service.md and docs/build/pages.md as printed, from a packed package and outside the checkout.
+ * The rehearsal stands in for the cloud. `test/containers/serviceImage.test.ts` builds the real image.
  */
 import { execFile } from "node:child_process";
 import { randomUUID } from "node:crypto";
@@ -30,7 +30,7 @@ function readBlocks(guide: string) {
 }
 
 /** A step that both guides print is taken once. */
-const blocks = new Map(["services", "pages"].flatMap(readBlocks).map((each) => [each.text, each]));
+const blocks = new Map(["build/first-service", "build/pages"].flatMap(readBlocks).map((each) => [each.text, each]));
 const unused = new Set(blocks.values());
 const folder = sharedFolder();
 const [tool, project] = [join(folder, "tool"), join(folder, "my-service")];
@@ -107,7 +107,7 @@ test("`new` has written the guide's service and page of 35 lines, and their test
 });
 
 test("the project has the files that the guide to monitoring names", () => {
-  const guide = readFileSync("docs/monitoring.md", "utf8");
+  const guide = readFileSync("docs/operate/monitoring.md", "utf8");
   const paths = guide.match(/compose\/monitoring\/[\w.]+/g) ?? [];
   expect(paths).toHaveLength(2);
   for (const path of paths)
@@ -356,12 +356,12 @@ test.skipIf(noBrowser)(
     const find = (guide: string, part: string) =>
       readBlocks(guide).find(({ text }) => text.includes(part))?.text ?? expect.unreachable();
     await saveNotes();
-    await openInRehearsal(find("backup", "backup today.backup")).ended;
+    await openInRehearsal(find("operate/backup", "backup today.backup")).ended;
     for (const user of users) await user.save("Lost with the machines");
     await openInRehearsal("sh deployment/break-cloud.sh machines").ended;
     for (const user of users)
       await expect.poll(() => user.read("#notice"), patience).toBe("Reconnecting…");
-    await openInRehearsal(find("recover", "--recover"), "BACKUP=today.backup").ended;
+    await openInRehearsal(find("operate/recover", "--recover"), "BACKUP=today.backup").ended;
     for (const user of users) {
       user.notes.pop();
       await user.expectOwnNotes();

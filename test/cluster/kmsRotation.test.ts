@@ -1,4 +1,4 @@
-/** A cluster moves to a new KMS root by the steps of docs/kms-rotation.md. The tests run in order, on one cluster. */
+/** A cluster moves to a new KMS root by the steps of docs/operate/rotate-keys.md. The tests run in order, on one cluster. */
 import { expect, test } from "vitest";
 import { get } from "../../scripts/clusterAccess/request.ts";
 import { patienceMs } from "../support/patience.ts";

@@ -1,4 +1,4 @@
-/** The real Prometheus scrapes a cluster in the production shape, as docs/monitoring.md says. */
+/** The real Prometheus scrapes a cluster in the production shape, as docs/operate/monitoring.md says. */
 import { spawnSync } from "node:child_process";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -48,7 +48,7 @@ async function write(): Promise<number> {
 async function startPrometheus(connectUrl: string) {
   const folder = temporaryFolder();
   const [, example = ""] =
-    /<<'EOF'\n(.*?)\nEOF/s.exec(await readFile("docs/monitoring.md", "utf8")) ?? [];
+    /<<'EOF'\n(.*?)\nEOF/s.exec(await readFile("docs/operate/monitoring.md", "utf8")) ?? [];
   const config = {
     ...parse(example.replace("http://127.0.0.1:9379", connectUrl).replaceAll("15s", "1s")),
     global: { scrape_interval: "2s", evaluation_interval: "1s" },

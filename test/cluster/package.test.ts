@@ -66,7 +66,7 @@ beforeAll(async () => {
   const packed = stdout.trim().split("\n").at(-1) ?? "";
   await write("package.json", JSON.stringify({ private: true, type: "module" }));
   await install(folder, `./${packed}`, "@types/node@26");
-  const guide = await readFile("docs/reference/services.md", "utf8");
+  const guide = await readFile("docs/build/service-api.md", "utf8");
   await write("toggles.ts", /`toggles.ts`:\n\n```ts\n(.*?)```/s.exec(guide)?.[1] ?? "");
   await write("program.ts", program);
   await write("tsconfig.json", JSON.stringify({ compilerOptions, include: ["*.ts"] }));

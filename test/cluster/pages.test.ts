@@ -10,11 +10,11 @@ import { startFaultCluster } from "../scripts/commands/fault/faultCluster.ts";
 
 /** The order matters: one example kills a leader, and the next ones find the cluster healed. */
 const examples = [
-  { page: "docs/local-cluster.md", has: "order-17", shows: "settled" },
-  { page: "docs/http-api.md", has: "order-17", shows: '"consistency":"linearizable"' },
-  { page: "docs/store.md", has: "v3/kv/range", shows: "greeting\nhello\n" },
-  { page: "docs/receipts.md", has: "/receipts/", shows: "The receipt is valid." },
-  { page: "docs/receipts.md", has: "/proof?", shows: 'the key "greeting" had the value "hello"' },
+  { page: "docs/start/local-cluster.md", has: "order-17", shows: "settled" },
+  { page: "docs/build/http.md", has: "order-17", shows: '"consistency":"linearizable"' },
+  { page: "docs/build/etcd-api.md", has: "v3/kv/range", shows: "greeting\nhello\n" },
+  { page: "docs/security/verify.md", has: "/receipts/", shows: "The receipt is valid." },
+  { page: "docs/security/verify.md", has: "/proof?", shows: 'the key "greeting" had the value "hello"' },
 ];
 
 const hasEtcdctl = spawnSync("etcdctl", ["version"]).status === 0;
@@ -40,7 +40,7 @@ test.skipIf(!hasEtcdctl)("the guide's app stores a secret, and root is denied", 
   const { place } = await startFaultCluster(await findBasePort(3), "--production");
   const env = { ...process.env, DSTACK_CLUSTER_DATA_DIR: place.dataDir };
   const run = (line: string) => promisify(execFile)("bash", ["-ec", line], { env });
-  const lines = findShellBlock("docs/sidecar.md", "--role root").split("\n");
+  const lines = findShellBlock("docs/build/sidecar.md", "--role root").split("\n");
   const [, put = "", get = "", getAsOther = "", getAsRoot = ""] = lines;
 
   expect((await run(put)).stdout).toBe("OK\n");

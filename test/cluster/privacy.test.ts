@@ -22,6 +22,7 @@ import { noBrowser } from "../support/browser.ts";
 import { getJson } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
 import { runExample } from "../support/example.ts";
+import { readPage } from "../support/manual.ts";
 import { isInMemory } from "../support/memory.ts";
 import { openPage } from "./browser.ts";
 
@@ -205,7 +206,7 @@ test("a member's own web page makes oblivious calls", async ({ skip }) => {
 
 test("the example of the documentation runs as it is written", async () => {
   const { basePort = 0 } = readRecord(cluster.layout.record) ?? {};
-  const guide = "docs/oblivious-requests.md";
+  const guide = readPage("docs/build/http.md", "Oblivious requests");
   const printed = await runExample(guide, basePort, (text) =>
     text.replace(".cluster/", `${cluster.layout.dataDir}/`),
   );

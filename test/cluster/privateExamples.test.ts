@@ -1,4 +1,4 @@
-/** Follows docs/private-examples.md, with the files that the package ships. It needs etcdctl and python3-etcd3. */
+/** Follows docs/build/private-state.md#try-to-break-in, with the files that the package ships. It needs etcdctl and python3-etcd3. */
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
@@ -13,7 +13,7 @@ import { freePort } from "../support/processes.ts";
 import { findPython } from "../support/python.ts";
 
 const execute = promisify(execFile);
-const page = readFileSync("docs/private-examples.md", "utf8");
+const page = readFileSync("docs/build/private-state.md", "utf8");
 const blocks = [...page.matchAll(/```sh\n(.*?)```/gs)].map(([, block = ""]) => block);
 const folder = sharedFolder();
 const basePort = await findBasePort(3);

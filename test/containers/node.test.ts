@@ -45,7 +45,7 @@ test("the node image contains no simulator and no chain", async () => {
 });
 
 test("the node image runs the guide's service from one added file", async () => {
-  const guide = readFileSync(join(root, "docs/reference/services.md"), "utf8");
+  const guide = readFileSync(join(root, "docs/build/service-api.md"), "utf8");
   const [, content = ""] = /`toggles.ts`:\n\n```ts\n(.*?)```/s.exec(guide) ?? [];
   const container = await new GenericContainer(image)
     .withCopyContentToContainer([{ content, target: "/app/services/toggles.ts" }])

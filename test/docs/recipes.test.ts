@@ -10,9 +10,10 @@ const folder = sharedFolder();
 
 test.each([
   ["contracts.md", "bank.ts"],
-  ["webhooks.md", "payments.ts"],
+  ["effects-and-events.md", "payments.ts"],
 ])("the test in %s passes with the page's service", async (page, file) => {
-  const blocks = [...readFileSync(join("docs", page), "utf8").matchAll(/^```ts\n(.*?)^```/gms)];
+  const text = readFileSync(join("docs/build", page), "utf8");
+  const blocks = [...text.slice(text.indexOf(`\`${file}\`:`)).matchAll(/^```ts\n(.*?)^```/gms)];
   const [service = "", check = ""] = blocks.map(([, code = ""]) => redirectImports(code));
   writeFileSync(join(folder, "package.json"), '{"type": "module"}');
   writeFileSync(join(folder, "Escrow.json"), '{"bytecode": {"object": "0x6000"}}');

@@ -1,6 +1,5 @@
 /** Runs the examples of the documents as they are written. */
 import { execFile } from "node:child_process";
-import { readFileSync } from "node:fs";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -9,6 +8,7 @@ import { onTestFinished } from "vitest";
 /**
  * Runs the first TypeScript example of a guide against a test's own cluster.
  *
+ * @param guide the text of a page or a section
  * @param basePort the first port of that cluster; the guides use 8081
  * @returns what the example printed
  */
@@ -17,7 +17,7 @@ export async function runExample(
   basePort: number,
   change = (text: string) => text,
 ): Promise<string> {
-  const [, example = ""] = /```ts\n(.*?)```/s.exec(readFileSync(guide, "utf8")) ?? [];
+  const [, example = ""] = /```ts\n(.*?)```/s.exec(guide) ?? [];
   // The project's own name can only be imported from within the project.
   const folder = await mkdtemp(".guide-");
   onTestFinished(() => rm(folder, { recursive: true, force: true }));

@@ -30,10 +30,10 @@ const perSourcePrefix = "each source of events has its own";
  * node pay for calls to an unrelated contract.
  */
 const advice: Readonly<Record<string, string>> = {
-  START_BLOCK: `${perSourcePrefix} \`startBlock\`, see docs/reference/events.md`,
-  CONTRACT_ABI_PATH: `${perSourcePrefix} \`abi\`, see docs/reference/events.md`,
+  START_BLOCK: `${perSourcePrefix} \`startBlock\`, see docs/build/effects-and-events.md#events-of-contracts`,
+  CONTRACT_ABI_PATH: `${perSourcePrefix} \`abi\`, see docs/build/effects-and-events.md#events-of-contracts`,
   JOB_MANAGER_CONTRACT_ADDRESS:
-    "`dstack-cluster job post` makes the cluster follow its JobBook, see docs/jobs.md",
+    "`dstack-cluster job post` makes the cluster follow its JobBook, see docs/optional/jobs.md",
   ENABLE_EVENT_INDEXING:
     "jobs need events; to turn both off, set SERVICES_OFF=events,workers,jobs,governance,reputation and unset DATABASE_URL",
   INDEXER_POLL_INTERVAL:
@@ -42,8 +42,8 @@ const advice: Readonly<Record<string, string>> = {
   NETWORK: "RPC_URLS chooses the chain",
   ENVIRONMENT: "a node has no modes; LOG_LEVEL=debug logs more",
   ADMIN_WALLET_PRIVATE_KEY: "wallets are derived in the enclave (WALLET_SECRET); remove this key",
-  NATS_URL: "only the NATS bridge connects to NATS, see docs/reference/workers.md",
-  BETANET_URL: "members relay requests themselves, see docs/oblivious-requests.md",
+  NATS_URL: "only the NATS bridge connects to NATS, see docs/optional/jobs.md#example-workers",
+  BETANET_URL: "members relay requests themselves, see docs/build/http.md#oblivious-requests",
 };
 
 export const otherSystemsVariableNames: readonly string[] = [

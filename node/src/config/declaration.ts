@@ -4,7 +4,7 @@ import type { z } from "zod";
 export type Declaration = Source & {
   /** Reads the value, and has the default. */
   readonly schema: z.ZodType;
-  /** The table of docs/configuration.md that lists the variable. */
+  /** The table of docs/reference/configuration.md that lists the variable. */
   readonly group:
     | "chain"
     | "addresses"

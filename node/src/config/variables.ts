@@ -117,7 +117,7 @@ export const variables = {
     schema: text("a file's path", (value) => value).optional(),
     group: "attestation",
     description:
-      "A file with a secret that is needed to derive [this node's wallet](docs/security/hosts.md#a-wallet-for-each-member). The node creates it at its first start, and [saves its keys](docs/kms-rotation.md) beside it. Keep it on the CVM's disk.",
+      "A file with a secret that is needed to derive [this node's wallet](docs/security/hosts-and-network.md#a-wallet-for-each-member). The node creates it at its first start, and [saves its keys](docs/operate/rotate-keys.md) beside it. Keep it on the CVM's disk.",
     whenUnset: "none, so every instance of the app can derive the wallet",
     setBy: "container",
     threat: threats.knownKeys,
@@ -129,7 +129,7 @@ export const variables = {
     ),
     group: "addresses",
     description:
-      "The URL at which clients reach this node. Use https if the node serves TLS. The other members [probe this URL](docs/reference/elections.md#when-members-vote).",
+      "The URL at which clients reach this node. Use https if the node serves TLS. The other members [probe this URL](docs/start/concepts.md#when-members-vote).",
     setBy: "host",
     position: 1,
     threat:
@@ -157,7 +157,7 @@ export const variables = {
     schema: oneOf(["off", "attested"]).optional(),
     group: "clients",
     description:
-      "With `attested`, the node serves [TLS 1.3 with a key that is generated in the enclave](docs/connect.md).",
+      "With `attested`, the node serves [TLS 1.3 with a key that is generated in the enclave](docs/build/connect.md).",
     whenUnset: "`off`",
     setBy: "operator",
     threat: threats.exposedRequests,
@@ -166,7 +166,7 @@ export const variables = {
     schema: text("a file's path", (value) => value).optional(),
     group: "clients",
     description:
-      "A PEM file with an ordinary certificate, as an alternative to attested TLS. The node notices when the certificate and its key are [renewed](docs/reference/access.md#an-ordinary-certificate).",
+      "A PEM file with an ordinary certificate, as an alternative to attested TLS. The node notices when the certificate and its key are [renewed](docs/build/connect.md#an-ordinary-certificate).",
     setBy: "container",
     threat: threats.exposedRequests,
   },
@@ -184,7 +184,7 @@ export const variables = {
     ).optional(),
     group: "clients",
     description:
-      "The certificate authorities whose client certificates identify [users](docs/access.md#certificates).",
+      "The certificate authorities whose client certificates identify [users](docs/build/users.md#certificates).",
     setBy: "operator",
     threat: threats.rootAccess,
   },
@@ -231,7 +231,7 @@ export const variables = {
     ).default([]),
     group: "services",
     description:
-      "The [ports](docs/ports.md) that programs on other members may connect to, such as `database:5432`.",
+      "The [ports](docs/optional/ports.md) that programs on other members may connect to, such as `database:5432`.",
     setBy: "operator",
     threat: threats.wrongPorts,
   },
@@ -260,7 +260,7 @@ export const variables = {
     ).optional(),
     group: "services",
     description:
-      "The ports that deployments may use [for load balancing](docs/ports.md#one-port-in-front-of-a-deployment).",
+      "The ports that deployments may use [for load balancing](docs/optional/ports.md#one-port-in-front-of-a-deployment).",
     setBy: "operator",
     threat: threats.wrongPorts,
   },
@@ -303,7 +303,7 @@ export const variables = {
       "SWHardeningNeeded",
     ]),
     group: "attestation",
-    description: "The accepted [TCB statuses](docs/glossary.md). `Revoked` is never accepted.",
+    description: "The accepted [TCB statuses](docs/start/glossary.md). `Revoked` is never accepted.",
     setBy: "operator",
     threat: threats.weakAttestation,
   },
@@ -370,7 +370,7 @@ export const variables = {
     schema: wholeNumber(30, 600_000).default(1_000),
     group: "elections",
     description:
-      "The election timeout: a member votes against a leader from which it has not heard for this long. It must be at least three heartbeats. The [governance](docs/reference/governance.md#parameters) can override it.",
+      "The election timeout: a member votes against a leader from which it has not heard for this long. It must be at least three heartbeats. The [governance](docs/optional/governance.md#parameters) can override it.",
     setBy: "operator",
     threat: threats.badTiming,
   },
@@ -386,7 +386,7 @@ export const variables = {
     schema: wholeNumberOrForever(0, 600_000).default(500),
     group: "elections",
     description:
-      "How long an elected leader waits for the contract to name it. After that it serves anyway, and the contract [records it later](docs/reference/elections.md#leaders-that-are-not-recorded-yet). With `forever`, the contract always comes first, and there is no new leader without the chain. Use the same setting on all members.",
+      "How long an elected leader waits for the contract to name it. After that it serves anyway, and the contract [records it later](docs/start/concepts.md#leaders-that-are-not-recorded-yet). With `forever`, the contract always comes first, and there is no new leader without the chain. Use the same setting on all members.",
     setBy: "operator",
     threat: threats.badTiming,
   },
@@ -394,7 +394,7 @@ export const variables = {
     schema: wholeNumber(100, 600_000).default(5_000),
     group: "clients",
     description:
-      "The timeout for a client's call, including the time that it [waits for a leader](docs/http-api.md#during-an-election).",
+      "The timeout for a client's call, including the time that it [waits for a leader](docs/build/http.md#during-an-election).",
     setBy: "operator",
     threat: threats.badTiming,
   },
@@ -417,7 +417,7 @@ export const variables = {
     schema: wholeNumber(1, 1_000_000).default(1_000),
     group: "disk",
     description:
-      "The number of log entries after which the members sign a [checkpoint](docs/receipts.md#receipts). They sign at most four a second.",
+      "The number of log entries after which the members sign a [checkpoint](docs/security/verify.md#receipts). They sign at most four a second.",
     setBy: "operator",
     threat: threats.lostWrites,
   },
@@ -441,7 +441,7 @@ export const variables = {
     schema: wholeNumber(0, 1_000_000).default(1_000),
     group: "disk",
     description:
-      "How many anchors each app or service may cause in a day by [anchored calls](docs/reference/anchored-calls.md). The leader's wallet pays for them. With 0, such calls are refused.",
+      "How many anchors each app or service may cause in a day by [anchored calls](docs/build/anchored-calls.md). The leader's wallet pays for them. With 0, such calls are refused.",
     setBy: "operator",
     threat: "Drain wallets, or make the node offer too low a fee for an election.",
   },
@@ -461,7 +461,7 @@ export const variables = {
     ).default([]),
     group: "clients",
     description:
-      "The routes that anyone may call without a login, on the client port and under [the public URL](docs/reference/public-url.md). The entry `open` stands for the routes that your own services declare as `open`.",
+      "The routes that anyone may call without a login, on the client port and under [the public URL](docs/build/http.md#the-public-url). The entry `open` stands for the routes that your own services declare as `open`.",
     whenUnset: "none",
     setBy: "operator",
     threat: "Let anyone make calls that need a permission.",
@@ -473,7 +473,7 @@ export const variables = {
     ).default([]),
     group: "clients",
     description:
-      "The origins of [web pages](docs/reference/pages.md) that may make sealed calls, and sign their users in.",
+      "The origins of [web pages](docs/build/pages.md#sealed-calls) that may make sealed calls, and sign their users in.",
     whenUnset: "none",
     setBy: "operator",
     threat: "Let its own web page sign users in, and read their data.",
@@ -513,7 +513,7 @@ export const variables = {
     schema: oneOf(["3.7.1", "3.5.24"]).default("3.7.1"),
     group: "clients",
     description:
-      "The [version of etcd](docs/reference/store.md#the-reported-version) that clients see. It changes only the number.",
+      "The [version of etcd](docs/build/etcd-api.md#the-reported-version) that clients see. It changes only the number.",
     setBy: "operator",
     threat: threats.refusedClients,
   },
@@ -521,7 +521,7 @@ export const variables = {
     schema: text("the name of a service", (value) => value).optional(),
     group: "attestation",
     description:
-      "The name of the node's service in the measured compose file. `app-compose` sets it, so that the node can [compare itself with that file](docs/reference/environment.md).",
+      "The name of the node's service in the measured compose file. `app-compose` sets it, so that the node can [compare itself with that file](docs/security/hosts-and-network.md#the-environment-of-a-cvm).",
     setBy: "app-compose",
     threat: "Pass an old release off as the measured one.",
   },
@@ -532,7 +532,7 @@ export const variables = {
     ).default([]),
     group: "clients",
     description:
-      "The TCP proxies that [name their clients](docs/proxies.md#client-addresses) with the PROXY protocol, version 1 or 2. Their connections to `HTTP_PORT`, `PUBLIC_PORT` and `PEER_PORT` are closed unless a header of at most 2 KiB arrives within three seconds. No header is accepted from other addresses.",
+      "The TCP proxies that [name their clients](docs/deploy/network.md#client-addresses) with the PROXY protocol, version 1 or 2. Their connections to `HTTP_PORT`, `PUBLIC_PORT` and `PEER_PORT` are closed unless a header of at most 2 KiB arrives within three seconds. No header is accepted from other addresses.",
     setBy: "operator",
     threat: "Let clients choose their own addresses.",
   },
@@ -540,7 +540,7 @@ export const variables = {
     schema: text("a file's path", (value) => value).optional(),
     group: "clients",
     description:
-      "A file to which the node writes the result of `/health` every second, for [dstack's health checks](docs/proxies.md#one-address-for-the-cluster). Failures of up to five seconds, such as elections, are not reported.",
+      "A file to which the node writes the result of `/health` every second, for [dstack's health checks](docs/deploy/network.md#one-address-for-the-cluster). Failures of up to five seconds, such as elections, are not reported.",
     setBy: "operator",
     threat: threats.overwrittenFile,
   },
@@ -548,14 +548,14 @@ export const variables = {
     schema: oneOf(["off", "on"]).default("off"),
     group: "clients",
     description:
-      "Adds [field names in snake_case](docs/reference/earlier-systems.md#routes-of-the-members) to responses.",
+      "Adds [field names in snake_case](docs/optional/earlier-systems.md#routes-of-the-members) to responses.",
     setBy: "operator",
     threat: threats.refusedClients,
   },
   SERVICES: {
     schema: text("files, separated by commas", readPaths).default([]),
     group: "services",
-    description: "The files with [your own services](docs/services.md).",
+    description: "The files with [your own services](docs/build/first-service.md).",
     setBy: "operator",
     threat: threats.otherPrograms,
   },
@@ -563,7 +563,7 @@ export const variables = {
     schema: text("all, none, or names separated by commas", readServicesOn).default("all"),
     group: "services",
     description:
-      "The [built-in services](docs/configuration.md#choosing-the-services) that run. `all` means all that the image has.",
+      "The [built-in services](docs/reference/configuration.md#choosing-the-services) that run. `all` means all that the image has.",
     setBy: "operator",
     threat: threats.otherPrograms,
   },
@@ -578,7 +578,7 @@ export const variables = {
     schema: url("postgres://user:password@host/database", readDatabase).optional(),
     group: "services",
     description:
-      "The database in which the node keeps [a copy of events and jobs](docs/reference/jobs.md#jobs-in-sql). Add `?sslmode=verify-full` to protect the connection.",
+      "The database in which the node keeps [a copy of events and jobs](docs/optional/jobs.md#jobs-in-sql). Add `?sslmode=verify-full` to protect the connection.",
     setBy: "operator",
     threat: "Read events and jobs.",
   },
@@ -596,7 +596,7 @@ export const variables = {
     schema: url("an http URL without a path", readOriginWithLogin).optional(),
     group: "services",
     description:
-      "The RPC API of a Kubo node, such as `http://127.0.0.1:5001`, which stores this member's [files](docs/reference/jobs.md#files). If Kubo has a `basic:` secret in `API.Authorizations`, add `user:password@` to the URL. `deploy` refuses that, because the URL would be public.",
+      "The RPC API of a Kubo node, such as `http://127.0.0.1:5001`, which stores this member's [files](docs/optional/jobs.md#files). If Kubo has a `basic:` secret in `API.Authorizations`, add `user:password@` to the URL. `deploy` refuses that, because the URL would be public.",
     whenUnset: "none, so files are kept on the node's disk",
     setBy: "operator",
     threat: "Read or lose files. It could not change files without being detected.",
@@ -605,7 +605,7 @@ export const variables = {
     schema: text("a path, such as /var/run/docker.sock", (value) => value).optional(),
     group: "services",
     description:
-      "Docker's socket, which [deployments](docs/deployments.md) need. It gives the node [the rights of Unix's root](docs/security/containers.md#members-that-run-containers).",
+      "Docker's socket, which [deployments](docs/optional/containers.md) need. It gives the node [the rights of Unix's root](docs/optional/containers.md#security).",
     whenUnset: "none, so the node runs no containers",
     setBy: "operator",
     threat: threats.otherPrograms,
@@ -630,7 +630,7 @@ export const variables = {
     schema: text("an address, 0x and 40 hex digits", readAddress).optional(),
     group: "services",
     description:
-      "The address of a contract to which the workers' [reputations](docs/reference/workers.md#reputations-on-another-chain) are written.",
+      "The address of a contract to which the workers' [reputations](docs/optional/jobs.md#reputations-on-another-chain) are written.",
     setBy: "operator",
     threat: threats.wrongReputationBook,
   },
@@ -647,7 +647,7 @@ export const variables = {
     schema: secret("the output of `dstack-cluster password`, or none", readRootPassword).optional(),
     group: "clients",
     description:
-      "The password of the store's [user `root`](docs/access.md#passwords), as a hash. With `none`, that user has no password. Either enables authentication from the first call.",
+      "The password of the store's [user `root`](docs/build/users.md#passwords), as a hash. With `none`, that user has no password. Either enables authentication from the first call.",
     whenUnset: "authentication is off until you enable it",
     setBy: "operator",
     threat: threats.rootAccess,
@@ -656,14 +656,14 @@ export const variables = {
     schema: wholeNumber(100, 10_000_000).default(20_000),
     group: "disk",
     description:
-      "The number of log entries between [snapshots](docs/reference/storage.md#snapshots). If a snapshot would write at least 4 MiB, it is postponed while the log is smaller than that snapshot, for up to five times as many entries.",
+      "The number of log entries between [snapshots](docs/operate/capacity.md#the-store-on-disk). If a snapshot would write at least 4 MiB, it is postponed while the log is smaller than that snapshot, for up to five times as many entries.",
     setBy: "operator",
     threat: threats.lostWrites,
   },
   STORE_MEMORY_QUOTA: {
     schema: size(mebibyte).optional(),
     group: "disk",
-    description: "The maximum memory for [the store](docs/reference/capacity.md#quotas).",
+    description: "The maximum memory for [the store](docs/operate/capacity.md#quotas).",
     whenUnset: "the highest safe value for the container's memory limit",
     setBy: "operator",
     threat: threats.refusedWrites,
@@ -680,7 +680,7 @@ export const variables = {
     schema: size(mebibyte).optional(),
     group: "disk",
     description:
-      "The part of the memory quota that [callers without a login](docs/reference/capacity.md#what-clients-can-store) can fill with rows, timers and effects.",
+      "The part of the memory quota that [callers without a login](docs/operate/capacity.md#shares) can fill with rows, timers and effects.",
     whenUnset: "a sixth of the memory quota",
     setBy: "operator",
     threat: threats.refusedWrites,
@@ -704,7 +704,7 @@ export const variables = {
     ).default([]),
     group: "backups",
     description:
-      "The recipients of [standby clusters](docs/reference/standby.md) that may restore this cluster's private state.",
+      "The recipients of [standby clusters](docs/operate/migrate.md#name-a-standby) that may restore this cluster's private state.",
     setBy: "operator",
     threat: "Decrypt the private state in backups.",
   },
@@ -725,7 +725,7 @@ export const variables = {
     ).optional(),
     group: "backups",
     description:
-      "Where the members write [scheduled backups](docs/backup.md#schedule-backups). It requires `BACKUP_RECIPIENTS` and `BACKUP_S3_ENDPOINT`.",
+      "Where the members write [scheduled backups](docs/operate/backup.md#schedule-backups). It requires `BACKUP_RECIPIENTS` and `BACKUP_S3_ENDPOINT`.",
     setBy: "operator",
     threat: threats.lostBackups,
   },
@@ -784,7 +784,7 @@ export const variables = {
     schema: oneOf(["all", "majority"]).default("all"),
     group: "elections",
     description:
-      "Whether a [cold start](docs/reference/operations.md#cold-starts) waits for `all` members that are not suspended, or continues with a `majority`. The latter may lose acknowledged writes.",
+      "Whether a [cold start](docs/operate/recover.md#cold-starts) waits for `all` members that are not suspended, or continues with a `majority`. The latter may lose acknowledged writes.",
     setBy: "operator",
     threat: "Make the node start without members that it needs, and so lose writes.",
   },
@@ -795,7 +795,7 @@ export const variables = {
     ).default([]),
     group: "elections",
     description:
-      "Allows a cold start from [damaged disks](docs/recover.md#disks-have-lost-data). Set it to the ids that `/health` shows. Later damage gets new ids.",
+      "Allows a cold start from [damaged disks](docs/operate/recover.md#disks-have-lost-data). Set it to the ids that `/health` shows. Later damage gets new ids.",
     setBy: "operator",
     threat: threats.lostWrites,
   },
@@ -803,7 +803,7 @@ export const variables = {
     schema: oneOf(["off", "on"]).default("off"),
     group: "elections",
     description:
-      "With `on`, the user `root` may [restore a backup](docs/reference/standby.md#restore) while the cluster is empty. With simulated quotes it always may.",
+      "With `on`, the user `root` may [restore a backup](docs/operate/migrate.md#restore-under-a-new-contract) while the cluster is empty. With simulated quotes it always may.",
     setBy: "operator",
     threat:
       "Let the user `root` fill an empty cluster with any rows, including those that contracts rely on.",

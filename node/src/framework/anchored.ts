@@ -1,4 +1,4 @@
-/** The rules for commands that are declared `anchored` (docs/reference/anchored-calls.md). */
+/** The rules for commands that are declared `anchored` (docs/build/anchored-calls.md). */
 import { quoted } from "../errors.ts";
 import type { AnyService } from "./anyService.ts";
 import { hasPrivateFields } from "./privateTables.ts";

@@ -3,6 +3,8 @@
  *
  * Each member parses a row at each read, so a schema must be a pure function of the row. That cannot be proved. So this
  * file looks for evidence: it runs each default and rule several times under different clocks, and reads their source.
+ * It cannot see a rule that uses the time zone or a value computed at load time, code that no made-up value reaches, an
+ * unset variable for which `0` gives the same result, or a `z.custom` that no JSON can pass.
  */
 import { performance } from "node:perf_hooks";
 import { z } from "zod";

@@ -1,4 +1,4 @@
-/** The rules for a service that has private tables (docs/reference/private-state.md). */
+/** The rules for a service that has private tables (docs/build/private-state.md). */
 
 import { ClusterError, replaceMessage, showsErrors } from "../errors.ts";
 import { EtcdError, errors } from "../stateMachine/etcd/errors.ts";

@@ -60,7 +60,7 @@ export function identifyOwnIssuer(
     const issuer = findIssuer(keyProof, appId, admission);
     if (issuer !== null) return issuer;
     const reason =
-      "the contract to allow the KMS root and the app epoch of its wallet: see docs/kms-rotation.md";
+      "the contract to allow the KMS root and the app epoch of its wallet: see docs/operate/rotate-keys.md";
     if (!hasWarned) log.warn({ event: "issuer-not-allowed" }, `this node waits for ${reason}`);
     hasWarned = true;
     throw new IssuerNotAllowed(reason);

@@ -1,5 +1,5 @@
 /**
- * The names of private keys (docs/reference/private-state.md). They share the clients' keyspace, so they have revisions, leases and
+ * The names of private keys (docs/build/private-state.md). They share the clients' keyspace, so they have revisions, leases and
  * watches like any other key. Whether a key is private follows from its name alone, so no setting can make it public.
  */
 import { type Bytes, hasPrefix, noBytes, prefixInterval, toBytes } from "./bytes.ts";

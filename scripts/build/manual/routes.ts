@@ -11,18 +11,18 @@ import { escapeText, formatCode, rebaseLinks } from "./text.ts";
 
 const pagePath = "docs/reference/routes.md";
 
-const introduction = `Every member serves these routes. [HTTP API](docs/http-api.md) explains their errors, retries and consistency. A running node
+const introduction = `Every member serves these routes. [HTTP API](docs/build/http.md) explains their errors, retries and consistency. A running node
 also describes the fields of requests and responses, at \`/docs\` and \`/openapi.json\`.`;
 
-const etcdIntroduction = `These routes respond as [etcd](docs/store.md) does, and the same port serves its gRPC methods. A path that begins with \`/v3/\` is also
+const etcdIntroduction = `These routes respond as [etcd](docs/build/etcd-api.md) does, and the same port serves its gRPC methods. A path that begins with \`/v3/\` is also
 served under \`/v3beta/\` and \`/v3alpha/\`.`;
 
-const servicesIntroduction = `A service's routes return 404 while [it is off](docs/configuration.md#choosing-the-services). With [permissions](docs/access.md) on,
+const servicesIntroduction = `A service's routes return 404 while [it is off](docs/reference/configuration.md#choosing-the-services). With [permissions](docs/build/users.md) on,
 a caller needs the permission in the last column, either for the key \`${serviceKey("SERVICE")}\`, or for the route's own key, such as
 \`${serviceKey("counter")}/POST /increment\`. Anyone may call an open route, but the service may check a signature or a permission itself.`;
 
 const aliasesIntroduction =
-  "These routes serve clients of [earlier systems](docs/earlier-systems.md), with the permissions and errors of their targets.";
+  "These routes serve clients of [earlier systems](docs/optional/earlier-systems.md), with the permissions and errors of their targets.";
 
 export function generateRoutesPage(): Pages {
   // No request is handled here.
@@ -35,7 +35,7 @@ export function generateRoutesPage(): Pages {
       routes.filter(({ declared, alias }) => declared === undefined && alias === undefined),
     ),
     "## For web pages",
-    "With `SITES`, the public port serves [sealed calls](docs/reference/pages.md).",
+    "With `SITES`, the public port serves [sealed calls](docs/build/pages.md#sealed-calls).",
     formatRoutes(sealedRoutes),
     "## etcd's routes",
     etcdIntroduction,

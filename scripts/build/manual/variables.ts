@@ -12,8 +12,8 @@ import { type Pages, readText } from "./files.ts";
 import { fillSections, formatTable } from "./markdown.ts";
 import { escapeText, formatCode, rebaseLinks } from "./text.ts";
 
-const configurationPath = "docs/configuration.md";
-const environmentPath = "docs/reference/environment.md";
+const configurationPath = "docs/reference/configuration.md";
+const environmentPath = "docs/security/hosts-and-network.md";
 const dayMs = 86_400_000;
 const explainedOnce = /^a whole number from |, such as 512MiB.*|, separated by commas$/;
 

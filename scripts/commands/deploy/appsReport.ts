@@ -70,7 +70,7 @@ export function formatAppEffects(effects: AppEffects): readonly string[] {
     ...(apps.length > 0 ? ["These apps have grants:", ...apps] : []),
     ...(apps.length > 0 && changesCode
       ? [
-          "Their sidecars follow by themselves, unless they pin with --compose-hash or --strict: see docs/reference/connect.md#pin-the-members-code.",
+          "Their sidecars follow by themselves, unless they pin with --compose-hash or --strict: see docs/build/connect.md#pin-the-members-code.",
         ]
       : []),
     ...(effects.isComplete ? [] : ["Further grants may be pending in the timelock."]),

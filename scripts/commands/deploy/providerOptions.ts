@@ -67,7 +67,7 @@ export function requireProviderOptions(options: DeployOptions, previous: Deploym
     );
   }
   throw new UsageError(
-    `${option} decides that itself: leave out ${conflict}, or follow docs/deploy-by-hand.md`,
+    `${option} decides that itself: leave out ${conflict}, or follow docs/deploy/by-hand.md`,
   );
 }
 

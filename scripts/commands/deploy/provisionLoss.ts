@@ -73,7 +73,7 @@ export async function withPermitAdvice(
   const names = loss.members.map(({ name }) => name).join(" ");
   return new LossError(
     `the cluster is still down, and can replace nobody while it waits for ${names}. If that loss is permanent, first run ` +
-      `\`dstack-cluster permit-cold-start ${names} --contract ${contract}\`, which can lose writes: see docs/recover.md. ` +
+      `\`dstack-cluster permit-cold-start ${names} --contract ${contract}\`, which can lose writes: see docs/operate/recover.md. ` +
       `The loss: ${error.message}`,
   );
 }
@@ -92,7 +92,7 @@ export async function findRemovalWarning(plan: {
   if (responding === undefined || states.some(({ problem }) => problem === null)) return null;
   return (
     `no member serves now, and a removal needs a leader: ${responding.problem}. If the cluster waits for the member that you ` +
-    "remove, first run `dstack-cluster permit-cold-start`, as in docs/recover.md"
+    "remove, first run `dstack-cluster permit-cold-start`, as in docs/operate/recover.md"
   );
 }
 
@@ -122,7 +122,7 @@ async function findQuorumRemedy(
 function adviseRecovery({ recovery }: Run): string {
   const remedy =
     recovery === undefined
-      ? "recover the cluster with --recover and a backup, as in docs/recover.md"
+      ? "recover the cluster with --recover and a backup, as in docs/operate/recover.md"
       : `begin another recovery with --recovery-number ${recovery.plan.number}`;
   return `the remaining members are not a quorum, and cannot replace anyone: if the loss is permanent, and no outage of a gateway, ${remedy}`;
 }

@@ -211,7 +211,7 @@ async function awaitRemovals({ run: { rpc }, deployment }: ProvisionPlan): Promi
     if (states.some((state) => state.problem === null)) return problem;
     const reason = states.find(({ bootKey }) => bootKey !== null)?.problem ?? "none responds";
     throw new HopelessError(
-      `no member serves, so none can remove ${former.wallet}: ${reason}. If they wait for that member, permit a cold start without it, as in docs/recover.md`,
+      `no member serves, so none can remove ${former.wallet}: ${reason}. If they wait for that member, permit a cold start without it, as in docs/operate/recover.md`,
     );
   });
 }

@@ -249,7 +249,7 @@ function describeCrowding(plan: ProvisionPlan): readonly string[] {
         `${members.join(", ")} share the machine ${machine}, so the cluster stops whenever that machine or its gateway is down.`,
     ),
     "If that machine is lost, the cluster needs --recover, which waits for a timelock's delay.",
-    "Backups are the protection: see docs/backup.md.",
+    "Backups are the protection: see docs/operate/backup.md.",
     ...unused.map(
       ({ name, device }) =>
         `To move a member to ${name}, first allow that with --device ${device}, and then replace the member.`,

@@ -41,7 +41,7 @@ export async function printRecoveryPlan(
   } else if (responding !== undefined) {
     printError(
       `warning: the old member at ${responding} still responds, and may have a newer state: ` +
-        "unless this file is from its `dstack-cluster backup --last-signed`, take that one, as in docs/recover.md. Then stop its CVM",
+        "unless this file is from its `dstack-cluster backup --last-signed`, take that one, as in docs/operate/recover.md. Then stop its CVM",
     );
   }
 }

@@ -258,7 +258,7 @@ A Compose file in YAML needs \`docker compose\` on this machine. Each service be
 the services reach each other by their Compose names. Small read-only bind mounts, configs and secrets travel with them.
 Images with \`build\` have to be built first. Before anything starts, \`run\` lists the keys that it passes over and the
 defaults that differ from Compose's, or everything that it has to refuse. The output of \`docker compose config --format json\`
-is taken too, with other names and defaults. docs/compose-files.md has the details.`;
+is taken too, with other names and defaults. docs/optional/containers.md#projects-in-json has the details.`;
 
 /** Defines the command `run IMAGE`. */
 export function imageCommand(): Command {

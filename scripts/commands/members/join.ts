@@ -50,7 +50,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const { root, phala, ...parsed } = join.opts<ParsedOptions>();
   if (phala) {
     throw new UsageError(
-      "a holder cannot use --phala, because a second account probably cannot run the cluster's app: expected --vmm, as in docs/reference/holders.md",
+      "a holder cannot use --phala, because a second account probably cannot run the cluster's app: expected --vmm, as in docs/deploy/holders.md",
     );
   }
   const isHolder = "vmm" in parsed;

@@ -1,4 +1,4 @@
-/** Follows docs/deploy-by-hand.md from step 3 to the end of an upgrade, and prints each step. */
+/** Follows docs/deploy/by-hand.md to the end of an upgrade, and prints each step. */
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
@@ -55,11 +55,11 @@ const planSchema = z.object({ missing: z.array(z.unknown()) });
 /** @throws Error if a step fails */
 export async function followGuide(rehearsal: Rehearsal): Promise<Result> {
   const { options, deploy } = rehearsal;
-  printLine("Step 3: deploy the contract");
+  printLine("Deploy the contract");
   const created = await deploy(options);
   if (created.exitCode !== exitCodes.success) return created;
 
-  printLine("\nStep 4: start the CVMs");
+  printLine("\nStart the CVMs");
   const cluster = await createCluster(rehearsal);
   const { machines, operator } = cluster;
   const file = await readAppCompose(options.dir);
@@ -69,11 +69,11 @@ export async function followGuide(rehearsal: Rehearsal): Promise<Result> {
   const first = { ...file, containers };
   printLine(`  ${rehearsal.names.join(", ")} booted the compose hash ${first.composeHash}`);
 
-  printLine("\nStep 5: admit the members");
+  printLine("\nAdmit the members");
   const admitted = await redeploy(cluster, {});
   await waitUntilHealthy(machines);
 
-  printLine("\nStep 6: check it, and write");
+  printLine("\nCheck it, and write");
   await operator.connect();
   await check(operator, first);
   await operator.put(key, value);

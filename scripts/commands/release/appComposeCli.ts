@@ -55,7 +55,7 @@ export function command(): Command {
     .requiredOption("--release <version>", "the recorded release that the nodes run")
     .option(
       "--with <file>",
-      "a compose file with services to run beside each node: see docs/postgres.md",
+      "a compose file with services to run beside each node: see docs/optional/postgres-and-kubernetes.md#in-cvms",
     )
     .option("--no-gateway", "for CVMs without dstack's gateway")
     .option("--public-logs", "let anyone read the logs of all containers")

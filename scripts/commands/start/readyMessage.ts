@@ -31,7 +31,7 @@ export function formatReadyMessage(cluster: ReadyCluster): string {
     "",
     ...columns(addressRows).map((row) => `  ${row}`),
     "",
-    ...(needsToken ? ["Permissions are on: calls need a token. See docs/access.md.", ""] : []),
+    ...(needsToken ? ["Permissions are on: calls need a token. See docs/build/users.md.", ""] : []),
     "Try this in another terminal:",
     "",
     `  ${curl} -X POST ${urlAt(0)}/increment${authHeader}`,

@@ -86,7 +86,7 @@ function findSidecar(text: string) {
   const [[, sidecar] = []] = sidecars;
   if (sidecar === undefined || sidecars.length > 1) {
     throw new Error(
-      `expected one service with --attest in its command, as in docs/sidecar.md, and found ${sidecars.length}`,
+      `expected one service with --attest in its command, as in docs/build/sidecar.md, and found ${sidecars.length}`,
     );
   }
   const { data: command } = commandSchema.safeParse(sidecar.command);

@@ -1,4 +1,4 @@
-/** The operator's commands in step 6 of the guide. Each runs as its own process, as it would in a terminal. */
+/** The commands with which the operator checks and uses a new cluster. Each runs as its own process, as it would in a terminal. */
 
 import { fileURLToPath } from "node:url";
 import { z } from "zod";

@@ -6,7 +6,11 @@
  * - Phala-Network/phala-docs: 2adce111, 05397839, b0f7a383 and 05512d9d
  * - Phala-Network/phala-pay: 0ca65c13 and 6b18c168, which describe a real deployment in November 2026
  *
- * docs/reference/phala.md lists what they leave open.
+ * The sources leave some things open, so the simulation assumes the following:
+ * - A further instance takes an image's slug as `os_image`.
+ * - A CVM on a dead host is listed without an operation in progress, and can still be copied.
+ * - An update keeps `manifest_version` and `key_provider_id`, and adds no port policy.
+ * - An undocumented error has status 400 or 404, and a request with an unknown field is refused.
  */
 import { randomUUID } from "node:crypto";
 import { type Context, Hono } from "hono";

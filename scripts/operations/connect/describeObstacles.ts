@@ -51,7 +51,7 @@ function describeObstacle(
         lines: [
           `KMS: its keys come from a root that is not the cluster's (${kmsRoot}), or from an app epoch above 0. Never allow another KMS's root.`,
           "  If the app has private state, keep its id, and restart no CVM that still has access: no other id can read that state.",
-          "  Its keys were rotated: see docs/reference/access.md#obstacles.",
+          "  Its keys were rotated: see docs/build/sidecar.md#obstacles.",
           "  Otherwise deploy it again with the cluster's on-chain KMS, such as by `phala deploy --compose FILE --kms base`.",
           "  It gets a new id and new keys, so grant nothing yet. The new sidecar prints the command.",
         ],

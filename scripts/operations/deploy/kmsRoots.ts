@@ -30,7 +30,7 @@ export const fixedRootRemedy =
   "this contract cannot allow another root: deploy a new one, and copy the data with `dstack-cluster move`";
 
 export const earlyRemovalRemedy =
-  'follow "If the old root was removed too early" in docs/kms-rotation.md';
+  "follow docs/operate/rotate-keys.md#if-the-old-root-was-removed-too-early";
 
 export const newBackupAdvice =
   "Take a new backup as soon as the old keys are removed: new machines cannot recover the cluster from an earlier one.";

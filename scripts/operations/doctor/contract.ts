@@ -150,6 +150,6 @@ export function checkKmsRoot(
   return doubtful(
     "KMS root",
     `the KMS has announced a new root for epoch ${latest}`,
-    "prepare the cluster for it, as docs/kms-rotation.md describes",
+    "prepare the cluster for it, as docs/operate/rotate-keys.md describes",
   );
 }

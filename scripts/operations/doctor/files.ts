@@ -35,7 +35,7 @@ type Report = Member & {
 
 const rescueRemedy =
   "keep the running members and all disks, and check their gateways first; if they are a quorum and wait for a member that is lost for good, run `dstack-cluster permit-cold-start NAME`; " +
-  "if most members are lost for good, `dstack-cluster backup FILE --last-signed` backs up any that is left, and `deploy --recover FILE` brings the cluster back: see docs/recover.md";
+  "if most members are lost for good, `dstack-cluster backup FILE --last-signed` backs up any that is left, and `deploy --recover FILE` brings the cluster back: see docs/operate/recover.md";
 
 export async function checkFiles(
   members: readonly Member[],

@@ -230,7 +230,7 @@ export async function checkClientEndpoint(
   const version = status.kind === "none" ? undefined : status.value.node?.version;
   if (version !== undefined && isTooOld(version)) {
     const found = `${endpoint} runs a release before ${oldestRelease}, so the other checks of it are not reliable`;
-    return failure(check, found, "upgrade the members, as in docs/upgrade.md");
+    return failure(check, found, "upgrade the members, as in docs/operate/upgrade.md#upgrade-from-a-release-before-070");
   }
   const lastExit = status.kind === "none" ? undefined : status.value.lastExit;
   const isRecent = lastExit !== undefined && Date.now() - Date.parse(lastExit.time) < recentExitMs;
@@ -301,7 +301,7 @@ export function checkMemberRoot(
 }
 
 const unreachableRemedy =
-  "are its CVM and its gateway running? If so, its code may hang: `deploy` the last version that worked, as in docs/troubleshooting.md";
+  "are its CVM and its gateway running? If so, its code may hang: `deploy` the last version that worked, as in docs/operate/troubleshooting.md";
 
 const bootSchema = z.object({ node: z.object({ bootKey: z.string() }) });
 

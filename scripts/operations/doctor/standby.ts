@@ -29,7 +29,7 @@ export async function checkStandby(
     doubtful(
       "private state",
       "only a cluster under this contract can restore it, so it is lost with most machines",
-      "name a standby cluster in PRIVATE_BACKUP_RECIPIENTS, as docs/reference/standby.md describes",
+      "name a standby cluster in PRIVATE_BACKUP_RECIPIENTS, as docs/operate/migrate.md#name-a-standby describes",
     ),
   ];
 }

@@ -41,6 +41,6 @@ export async function requireNoHolder(
   const count = await createViemActions(rpc).readContract({ ...read, args: [account] });
   if (count === 0n || (await isOwnerAccount(rpc, deployment, account))) return;
   throw new UsageError(
-    `${account} holds a token, but \`deploy\` runs the owner's members: run yours with \`dstack-cluster join --vmm\`, as in docs/holders.md`,
+    `${account} holds a token, but \`deploy\` runs the owner's members: run yours with \`dstack-cluster join --vmm\`, as in docs/deploy/holders.md`,
   );
 }

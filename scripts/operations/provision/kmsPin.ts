@@ -65,7 +65,7 @@ export async function requirePresentKey(
   );
 }
 
-const remedy = 'follow "On Phala Cloud" in docs/kms-rotation.md';
+const remedy = "follow docs/operate/rotate-keys.md#on-phala-cloud";
 
 export function describeRetired(members: readonly { readonly name: string }[]): string {
   const names = members.map(({ name }) => name).join(", ");

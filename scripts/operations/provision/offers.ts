@@ -28,7 +28,7 @@ export function requireProviderForm(
   throw new Error(
     `the provider would boot ${member} from a file that is not the release's, with the hash ${hash}. ` +
       "It has added or changed a field, which could run as root, so that hash is not allowed. " +
-      'docs/reference/deploy.md lists the fields that may differ, under "What is checked"',
+      "docs/deploy/how-deploy-works.md#what-is-checked lists the fields that may differ",
   );
 }
 

@@ -57,6 +57,6 @@ export function findOldMemberRefusals(members: readonly OtherMember[]): readonly
   const names = listNames(old.map(({ name }) => printable(name)));
   return [
     `${names} ${old.length === 1 ? "runs" : "run"} a release before ${oldestRelease}, so members cannot restart one by one with this release: ` +
-      `first upgrade all members to ${oldestRelease} with the commands of ${oldestRelease}, as in docs/upgrade.md`,
+      `first upgrade all members to ${oldestRelease} with the commands of ${oldestRelease}, as in docs/operate/upgrade.md#upgrade-from-a-release-before-070`,
   ];
 }

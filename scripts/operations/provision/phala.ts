@@ -1,6 +1,6 @@
 /**
  * Runs the CVMs on Phala Cloud. Its API creates only one CVM for an app id, and returns that one if it is asked again.
- * So the other members are further instances of that app. docs/reference/phala.md lists the requests and their sources.
+ * So the other members are further instances of that app. The head of simulatedPhala.ts lists the API's sources.
  */
 import { isDeepStrictEqual } from "node:util";
 import { encryptEnvVars } from "@phala/dstack-sdk/encrypt-env-vars";

@@ -42,7 +42,7 @@ export function judgeImage({ deployment, machines, command }: ReadinessQuery): R
   return {
     result: "refused",
     found: `no machine offers the members' OS image ${wanted}, so a replacement or a recovery needs one that the contract and the apps may not accept yet (offered: ${[...offered].join(", ") || "none"})`,
-    remedy: `move now with \`${command} --move-to-os-image "$NEW_HASH"\`, as "Change the OS image" in docs/operations.md describes`,
+    remedy: `move now with \`${command} --move-to-os-image "$NEW_HASH"\`, as docs/operate/routine-tasks.md#change-the-os-image describes`,
   };
 }
 
@@ -146,7 +146,7 @@ export function findCrowdedGateways(
       found: `${group.map(({ name }) => name).join(", ")} share the gateway ${gateway}, so the cluster stops whenever that is down`,
       remedy: isOneMachine
         ? null
-        : "unless it has replicas on other machines, spread the members over more gateways, as in docs/reference/deploy.md#gateways",
+        : "unless it has replicas on other machines, spread the members over more gateways, as in docs/deploy/network.md#shared-gateways",
     };
   });
 }

@@ -161,7 +161,7 @@ async function readMachine(api: VmmApi, url: string): Promise<Machine> {
   const { kms, gateway } = await api.query("GetMeta", settingsSchema);
   if (kms.url === "" || gateway.url === "" || gateway.base_domain === "") {
     throw new UsageError(
-      `the VMM at ${url} names no KMS or no gateway: set both in its vmm.toml, or follow docs/deploy-by-hand.md`,
+      `the VMM at ${url} names no KMS or no gateway: set both in its vmm.toml, or follow docs/deploy/by-hand.md`,
     );
   }
   const { images } = await api.query("ListImages", imagesSchema);

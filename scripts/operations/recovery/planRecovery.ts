@@ -52,7 +52,7 @@ export async function planRecovery(
   const doubts = await requireOwnBackup(rpc, contract, header);
   if ((await contractRevision(rpc, contract)) < recoveryRevision) {
     throw new RecoveryUnsupported(
-      "this contract was created by 0.4.0 or earlier, and cannot declare a recovery: restore the backup under a new contract, as in docs/reference/standby.md",
+      "this contract was created by 0.4.0 or earlier, and cannot declare a recovery: restore the backup under a new contract, as in docs/operate/migrate.md#restore-under-a-new-contract",
     );
   }
   const calls = createViewCalls(rpc, contract);
@@ -157,12 +157,12 @@ async function requireSameKeys(calls: ViewCalls, keySource: string): Promise<rea
   const [kmsRoot, ...laterRoots] = roots;
   if (kmsRoot === undefined || toKeyringRoot({ kmsRoot, appEpoch: oldest }) !== keySource) {
     throw new RecoveryRefusal(
-      "the KMS root or the app's key was rotated after this backup, so new members could not open it: expected a backup from after the rotation; if you have none, see docs/reference/recovery.md#rotated-keys",
+      "the KMS root or the app's key was rotated after this backup, so new members could not open it: expected a backup from after the rotation; if you have none, see docs/operate/recover.md#rotated-keys",
     );
   }
   if (laterRoots.length > 0 || current !== oldest) {
     throw new RecoveryRefusal(
-      "a rotation of the KMS root or the app's key is unfinished, so new members may get other keys than this backup needs: undo it first, as in docs/reference/recovery.md#rotated-keys",
+      "a rotation of the KMS root or the app's key is unfinished, so new members may get other keys than this backup needs: undo it first, as in docs/operate/recover.md#rotated-keys",
     );
   }
   if (generation === 0) return [];

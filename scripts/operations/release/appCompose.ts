@@ -234,7 +234,7 @@ function withValue(composeFile: string, [name, value]: readonly [string, string]
     if (value === "" && variableNames.includes(name)) return composeFile;
     const remedy = variableNames.includes(name)
       ? `use a newer release, or pass ${name}= without a value`
-      : "your own service keeps its settings and keys in its state, as in docs/services.md";
+      : "your own service keeps its settings and keys in its state, as in docs/build/first-service.md";
     throw new Error(`the release's compose file has no ${name}; ${remedy}`);
   }
   // Quote the value as the template does, so that giving a default value changes nothing. In a compose file, `$$` is a

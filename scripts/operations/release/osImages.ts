@@ -18,7 +18,7 @@ export function findProductionImageName(hash: string): string | null {
 
 type WeakImage = { readonly name: string; readonly kind: "outdated" | "for development" };
 
-/** Images that may let the host in, as docs/security/hosts.md describes. An image in neither list may well be newer. */
+/** Images that may let the host in, as docs/security/hosts-and-network.md describes. An image in neither list may well be newer. */
 const weakImages = new Map<string, WeakImage>([
   [
     "0x6427f4f5ded88b72d326bd973e581c1689c5080c6444a0cf90fec7d9e4c8b92a",

@@ -16,7 +16,7 @@ export const kmsCaKeySchema = z
 
 /**
  * The values that a provider may give these fields; null stands for leaving one out. All are dstack's defaults, labels,
- * or older names for what the release turns on anyway. docs/reference/deploy.md has the same list.
+ * or older names for what the release turns on anyway. docs/deploy/how-deploy-works.md lists the same fields.
  */
 const harmlessValues: Readonly<Record<string, readonly unknown[]>> = {
   name: [""],

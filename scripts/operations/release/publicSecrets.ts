@@ -56,7 +56,7 @@ export function findSecrets(
       listSecretParts(service).map((part) => ({
         place: `${part} of ${name} in --with`,
         remedy:
-          "remove it, and give the service a password from `connect --own --secret`, as in docs/postgres.md",
+          "remove it, and give the service a password from `connect --own --secret`, as in docs/optional/postgres-and-kubernetes.md#in-cvms",
       })),
   );
   return [...inValues, ...inServices];

@@ -136,7 +136,7 @@ function findServiceFileProblem(
   }
   // A release has the id of its image only if it has built that image itself.
   if (services.length === 0 || imageId === null) return null;
-  return `SERVICES: the image of release ${version} lacks your files; make the release in your service's folder, as in docs/services.md`;
+  return `SERVICES: the image of release ${version} lacks your files; make the release in your service's folder, as in docs/build/first-service.md`;
 }
 
 function findQuotaProblem({ storeMemoryQuotaBytes }: Config, memoryBytes: number): string | null {

@@ -1,4 +1,9 @@
-/** The format of `report.json`. The schema has the parts that a replay reads; docs/reference/report.md lists all. */
+/**
+ * The format of `report.json`. The schema has only the parts that a replay reads.
+ *
+ * Secrets are removed from a report by field name and by value, but values under four characters are not searched for.
+ * The hash of root's password stays only if this run created the password.
+ */
 import { z } from "zod";
 import { readText } from "../../../node/src/lib/textFile.ts";
 import { UsageError } from "../../lib/command.ts";

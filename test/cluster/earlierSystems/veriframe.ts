@@ -5,6 +5,7 @@ import * as Hex from "ox/Hex";
 import { expect } from "vitest";
 import { readRecord } from "../../../scripts/clusterAccess/record.ts";
 import { runExample } from "../../support/example.ts";
+import { readPage } from "../../support/manual.ts";
 import {
   call,
   chain,
@@ -133,7 +134,7 @@ export const veriframe: readonly Row[] = [
         capabilities: { memoryMb: 777 },
       });
       const printed = await runExample(
-        "docs/reference/jobs.md",
+        readPage("docs/optional/jobs.md"),
         readRecord(cluster.layout.record)?.basePort ?? 0,
       );
       expect(printed).toMatch(/^200 \{.*address: '0x/s);

@@ -88,7 +88,7 @@ const name = often(fc.constantFrom("anna", "bert"), fc.constantFrom("", "ä b", 
 /** One permission per key: with several, etcd may keep the same one twice. */
 const permission = fc.record({
   permType: optional(fc.constantFrom("READ", "WRITE", "READWRITE")),
-  // etcd 3.5 refuses an empty key, and one after the range's end. docs/reference/store.md lists that difference.
+  // etcd 3.5 refuses an empty key, and one after the range's end. docs/build/etcd-api.md lists that difference.
   key: fc.constantFrom("\0", "a", "b", "ba", "c", "d").map(base64),
   range_end: fc.constant(base64("e")),
 });

@@ -1,11 +1,12 @@
 /** The shell blocks of the guides that are run against a rehearsal. */
-import { readFileSync } from "node:fs";
+import { readPage } from "../../support/manual.ts";
 
 export type Guide = keyof typeof skippedBlocks;
 
 /** The blocks that are not run, each by a text that it contains, with the reason. */
 const skippedBlocks = {
-  dstack: {
+  "deploy/rehearsal": {},
+  "deploy/phala": {
     "--push": "It builds images, and pushes them to a registry.",
     "wallet import": "It asks for the key of a real wallet.",
     "export PHALA_CLOUD_API_KEY=": "These are placeholders, which the rehearsal fills in.",
@@ -13,39 +14,44 @@ const skippedBlocks = {
     "PUBLIC_URL=": "This is a placeholder, which the rehearsal fills in.",
     "--vmm": "It needs other hosts. ../providers/vmm.test.ts deploys to simulated ones.",
   },
-  holders: { "BOB=": "These are placeholders, which the rehearsal fills in." },
-  monitoring: {},
-  operations: {},
-  verify: {},
-  timelock: { "MULTISIG=": "These are placeholders, which the rehearsal fills in." },
-  sidecar: {
+  "deploy/holders": { "BOB=": "These are placeholders, which the rehearsal fills in." },
+  "operate/monitoring": {},
+  "operate/routine-tasks": {},
+  "security/verify": {},
+  "deploy/timelock": { "MULTISIG=": "These are placeholders, which the rehearsal fills in." },
+  "build/sidecar": {
     "--kms base": "It needs Phala Cloud, for which `app --compose` stands in.",
     "--cvm-id my-shop --compose": "It needs Phala Cloud, for which `app --compose` stands in.",
   },
-  sqlite: {},
-  recover: {},
-  "reference/standby": {},
-  backup: { "S3_URL=s3://": "These are placeholders, which the rehearsal fills in." },
-  "replace-a-member": {},
-  upgrade: { "--push": "It builds images, and pushes them to a registry." },
+  "build/anchored-calls": {},
+  "operate/recover": {},
+  "operate/migrate": {},
+  "operate/backup": { "S3_URL=s3://": "These are placeholders, which the rehearsal fills in." },
+  "operate/upgrade": { "--push": "It builds images, and pushes them to a registry." },
 } as const;
 
 /** A block in any other language counts as commands. */
 const otherLanguages = ["json", "text", "yaml"];
 
-/** @throws Error unless the test skips exactly the blocks that the guide tells its reader to skip */
-export function readBlocks(guide: Guide) {
-  const page = readFileSync(`docs/${guide}.md`, "utf8");
+/**
+ * @param heading limits the blocks to those of this section
+ * @throws Error unless each skipped text selects one block, and the test skips every block that the guide says to skip
+ */
+export function readBlocks(guide: Guide, heading?: string) {
+  const page = readPage(`docs/${guide}.md`, heading);
   const blocks = [...page.matchAll(/^( *)```(\w*)[^\n]*\n(.*?)\n *```$/gms)]
     .filter(([, , language = ""]) => !otherLanguages.includes(language))
     .map(([, indent, , text = ""]) => text.replaceAll(new RegExp(`^${indent}`, "gm"), ""));
-  const skipped = blocks.filter((block) => block.startsWith("# Skip this in a rehearsal"));
-  const listed = Object.keys(skippedBlocks[guide]);
-  if (skipped.length !== listed.length || listed.some((text, at) => !skipped[at]?.includes(text)))
-    throw new Error(
-      `${guide}.md skips other blocks than skippedBlocks lists:\n${skipped.join("\n\n")}`,
-    );
-  return { pasted: blocks.filter((block) => !skipped.includes(block)), skipped };
+  const skipped = Object.keys(skippedBlocks[guide]).flatMap((text) => {
+    const found = blocks.filter((block) => block.includes(text));
+    if (found.length === 1) return found;
+    throw new Error(`${guide}.md has ${found.length} blocks with ${text}; expected one to skip`);
+  });
+  const pasted = blocks.filter((block) => !skipped.includes(block));
+  const unlisted = pasted.find((block) => block.startsWith("# Skip this in a rehearsal"));
+  if (unlisted !== undefined)
+    throw new Error(`${guide}.md skips a block that skippedBlocks does not list:\n${unlisted}`);
+  return { pasted, skipped };
 }
 
 /** The first block that contains this text. */

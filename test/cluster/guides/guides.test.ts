@@ -46,7 +46,7 @@ const stepMsMax = 1_800_000;
 const slowly = { timeout: 3 * patienceMs, interval: 1_000 };
 const realFiles = ["backup-key.txt", "deployment.json", "root-password"];
 const asOwner = '--contract "$CONTRACT" --rpc "$ETH_RPC_URL" --account operator';
-const connectBlock = findBlock("dstack", "dstack-cluster connect");
+const connectBlock = findBlock("deploy/phala", "dstack-cluster connect");
 
 const clone = sharedFolder();
 const reader = createReader(clone);
@@ -75,7 +75,7 @@ function step(title: string, take: () => Promise<void>): () => Promise<void> {
 }
 
 async function bootApp(options = "") {
-  const terminal = reader.open(findBlock("sidecar", "app shop --compose").replace(/#.*/, options));
+  const terminal = reader.open(findBlock("build/sidecar", "app shop --compose").replace(/#.*/, options));
   const [, appId = "", hash = ""] = await terminal.waitFor(
     /app ID (\w+) and the compose hash (\w+)/,
   );
@@ -140,11 +140,11 @@ function verify(options = ""): Promise<string> {
 }
 
 function runAlarm(options = ""): Promise<string> {
-  return run(`${findBlock("verify", "--min-delay")} ${options}`);
+  return run(`${findBlock("security/verify", "--min-delay")} ${options}`);
 }
 
 function verifyStrictly(options = ""): Promise<string> {
-  return run(`${findBlock("sidecar", "--min-delay")} ${options}`);
+  return run(`${findBlock("build/sidecar", "--min-delay")} ${options}`);
 }
 
 async function listVerifiedMembers(): Promise<readonly string[]> {
@@ -182,8 +182,8 @@ afterAll(async () => {
   }
 });
 
-const deploy = coreStep("dstack.md deploys three members on two machines", async () => {
-  const output = await follow("dstack");
+const deploy = coreStep("phala.md deploys three members on two machines", async () => {
+  const output = await follow("deploy/phala");
   expect(output).toContain("2 for 3 members");
   expect(output).toMatch(/\{"value":1,.*"role":"(leader|follower)"/s);
   const [printedCurl] = await rehearsal.waitFor(/curl .*increment/);
@@ -194,17 +194,17 @@ const deploy = coreStep("dstack.md deploys three members on two machines", async
 });
 
 step("monitoring.md has Prometheus scrape every member, and evaluate the alerts", async () => {
-  await follow("monitoring");
-  await expect.poll(() => paste("monitoring", "v1/targets"), slowly).toMatch(/^(?:up \S+\n?){3}$/);
-  await expect.poll(() => paste("monitoring", "v1/alerts"), slowly).toContain("NeverBackedUp");
+  await follow("operate/monitoring");
+  await expect.poll(() => paste("operate/monitoring", "v1/targets"), slowly).toMatch(/^(?:up \S+\n?){3}$/);
+  await expect.poll(() => paste("operate/monitoring", "v1/alerts"), slowly).toContain("NeverBackedUp");
   await Promise.all(["prometheus", "--metrics"].map(reader.stopServer));
 });
 
 // Before the app starts, because only a standby can restore a backup with private state.
-step("the reference restores a backup under a new contract", async () => {
+step("migrate.md restores a backup under a new contract", async () => {
   await deploy();
-  await paste("backup", "backup today.backup");
-  await follow("reference/standby", 3);
+  await paste("operate/backup", "backup today.backup");
+  await follow("operate/migrate", 3);
   expect(await readColor("next", 2479)).toBe("blue");
   await reader.stopServer("--port 2479");
   const listCvms = "jq -r '.hosting.members[].cvm' next/deployment.json";
@@ -217,7 +217,7 @@ const handOver = coreStep("timelock.md makes the cluster pass the strict check",
   // The year waits for a dozen delays.
   expect(await run('echo "$DELAY"')).toBe("10s");
   variables.set("DELAY", "3s");
-  await expectCalls(1, () => follow("timelock", 1));
+  await expectCalls(1, () => follow("deploy/timelock", 1));
   expect(await verifyStrictly()).toContain("TimelockController");
 });
 
@@ -225,18 +225,18 @@ const startApp = coreStep("sidecar.md gives the app its first key", async () => 
   await handOver();
   // The app has its own account with the providers, which can fail by itself.
   const ownUrls = (await run('echo "$RPC_URLS"')).split(",").map((url) => new URL(url).origin);
-  await run(findBlock("sidecar", "cat > shop.yaml"));
+  await run(findBlock("build/sidecar", "cat > shop.yaml"));
   await run(`sed -i.old "s|$RPC_URLS|${ownUrls.join()}|" shop.yaml`);
   expect(await run("cat shop.yaml")).toContain(`--rpc=${ownUrls.join()}\n`);
   const cvm = await bootApp();
   await cvm.terminal.waitFor(new RegExp(`workload ${cvm.appId} --role private`));
   variables.set("APP_ID", cvm.appId);
-  await expectCalls(1, () => paste("sidecar", "--role private"));
+  await expectCalls(1, () => paste("build/sidecar", "--role private"));
   app = { cvm, shop: await startShop(await cvm.readVariable("ETCD_ENDPOINT")) };
   expect(await etcdctlAsRoot('get "" --prefix --keys-only')).not.toContain("till");
 });
 
-step("sqlite.md refuses an old file, survives a kill, and fences a clone", async () => {
+step("anchored-calls.md refuses an old file, survives a kill, and fences a clone", async () => {
   await startApp();
   await followSqliteGuide(reader);
 });
@@ -244,10 +244,10 @@ step("sqlite.md refuses an old file, survives a kill, and fences a clone", async
 const backUp = step("backup.md changes settings, and fills the bucket", async () => {
   await startApp();
   const before = await readComposeHash();
-  await expectCalls(2, () => follow("backup"));
+  await expectCalls(2, () => follow("operate/backup"));
   expect(await readComposeHash()).not.toBe(before);
 
-  const readStatus = async () => JSON.parse(await paste("backup", "/status"));
+  const readStatus = async () => JSON.parse(await paste("operate/backup", "/status"));
   await expect.poll(readStatus, slowly).toMatchObject({ failure: null });
   const signing = `--aws-sigv4 "aws:amz:$S3_REGION:s3" --user "$BACKUP_S3_CREDENTIALS"`;
   const curl = `curl -fsS ${signing} -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD'`;
@@ -273,7 +273,7 @@ step("the alarm fails until an operation is acknowledged or cancelled", async ()
   expect(await runAlarm()).not.toContain(id);
 });
 
-coreStep("replace-a-member.md replaces node2, whose host is dead, without a delay", async () => {
+coreStep("routine-tasks.md replaces node2, whose host is dead, without a delay", async () => {
   await startApp();
   const readWallet = (name: string) => run(`jq -er .members.${name} deployment/deployment.json`);
   const former = await readWallet("node2");
@@ -281,7 +281,7 @@ coreStep("replace-a-member.md replaces node2, whose host is dead, without a dela
     run(`jq -er .hosting.members.node2.${field} deployment/deployment.json`);
   const deadCvm = await readHosting("cvm");
   await run(`sh deployment/break-cloud.sh ${await readHosting("machine")}`);
-  const [check = "", ...blocks] = readBlocks("replace-a-member").pasted;
+  const [check = "", ...blocks] = readBlocks("operate/routine-tasks", "Replace a member").pasted;
   await expect(run(check)).rejects.toThrow("node2");
   await expectCalls(0, async () => {
     for (const block of blocks) await run(block);
@@ -299,7 +299,7 @@ coreStep("replace-a-member.md replaces node2, whose host is dead, without a dela
 coreStep("upgrade.md moves every member to a new compose hash, and keeps the data", async () => {
   await startApp();
   const before = await readComposeHash();
-  const output = await expectCalls(2, () => follow("upgrade"));
+  const output = await expectCalls(2, () => follow("operate/upgrade"));
   expect(output).toContain(`no longer allow the compose hash ${before}`);
   const after = await readComposeHash();
   expect(after).not.toBe(before);
@@ -314,7 +314,7 @@ step("sidecar.md releases a version without the owner, and ends the old one", as
   const old = await moveApp(next);
   expect(next.hash).not.toBe(old.hash);
   variables.set("OLD_HASH", old.hash);
-  expect(await paste("sidecar", "removeComposeHash")).toMatch(/^true\n/);
+  expect(await paste("build/sidecar", "removeComposeHash")).toMatch(/^true\n/);
 
   const user = `${old.appId}/${old.hash}`;
   await etcdctlAsRoot(`user add ${user} --no-password`);
@@ -332,9 +332,9 @@ step("sidecar.md releases a version without the owner, and ends the old one", as
   await old.terminal.pressCtrlC();
 });
 
-step("operations.md moves the members to a new OS image, and later the app", async () => {
+step("routine-tasks.md moves the members to a new OS image, and later the app", async () => {
   await startApp();
-  await expectCalls(1, () => paste("operations", "--move-to-os-image"));
+  await expectCalls(1, () => paste("operate/routine-tasks", "--move-to-os-image"));
   const osImage = await run('echo "$NEW_HASH"');
   expect(await verifyStrictly(`--os-image ${osImage}`)).toMatch(
     new RegExp(`${osImage} on node\\d, node\\d, node\\d`),
@@ -350,7 +350,7 @@ step("operations.md moves the members to a new OS image, and later the app", asy
     expect(next.hash).toBe(former.hash);
     await former.terminal.pressCtrlC();
   }
-  const removal = `${findBlock("operations", "--remove-os-image")} 2>&1`;
+  const removal = `${findBlock("operate/routine-tasks", "--remove-os-image")} 2>&1`;
   expect(await expectCalls(1, () => run(removal))).not.toContain("warning: pending");
 });
 
@@ -410,11 +410,11 @@ step("recover.md needs one delay after all hosts died and the image was delisted
   const before = await readComposeHash();
   // A recovery ends the app's watch and lease. Its sidecar keeps running.
   const { cvm } = await stopApp();
-  const [, osImage = ""] = /NEW_HASH=(\w+)/.exec(await paste("recover", "break-cloud")) ?? [];
+  const [, osImage = ""] = /NEW_HASH=(\w+)/.exec(await paste("operate/recover", "break-cloud")) ?? [];
   variables.set("NEW_HASH", osImage).set("BACKUP", "today.backup");
   await expectCalls(1, async () => {
-    await expect(paste("recover", "--recover")).rejects.toThrow("--move-to-os-image");
-    await paste("recover", "--move-to-os-image");
+    await expect(paste("operate/recover", "--recover")).rejects.toThrow("--move-to-os-image");
+    await paste("operate/recover", "--move-to-os-image");
   });
   // The app's image stays allowed, and may also be newer than this release.
   const images = `--os-image ${osImage} --os-image ${cvm.osImage}`;
@@ -452,11 +452,11 @@ step("recover.md loses no acknowledged write with the fuller machine", async () 
   await app?.shop.expectUndisturbed();
 
   await run(`sh deployment/break-cloud.sh ${fullerMachine}`);
-  const [verification = "", ...backup] = findBlock("recover", "--last-signed").split("\n");
+  const [verification = "", ...backup] = findBlock("operate/recover", "--last-signed").split("\n");
   const [survivor = ""] = /--url '.+' --pin '.+'/.exec(await run(`${verification} || true`)) ?? [];
   await run(backup.join("\n").replace(/--url .*/, survivor));
   variables.set("BACKUP", "rescue.backup");
-  await expectCalls(1, () => paste("recover", "--recover"));
+  await expectCalls(1, () => paste("operate/recover", "--recover"));
   const read = `etcdctl --endpoints ${await app?.cvm.readVariable("ETCD_ENDPOINT")} get orders/1`;
   await expect.poll(() => run(read), slowly).toBe("orders/1\n1");
   await restartProgram();

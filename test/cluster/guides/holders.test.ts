@@ -1,5 +1,5 @@
 /**
- * Three parties follow docs/holders.md under a timelock, while an app writes. Each holder works in a clone of the owner's
+ * Three parties follow docs/deploy/holders.md under a timelock, while an app writes. Each holder works in a clone of the owner's
  * repository. The steps run in order, on one cluster. If GUIDES_LOG names a file, that gets each command and its output.
  */
 import { afterAll, expect, test } from "vitest";
@@ -35,7 +35,7 @@ async function runAsOwner(command: string, callCount: number): Promise<string> {
 }
 
 function pasteAsOwner(text: string, callCount: number): Promise<string> {
-  return runAsOwner(findBlock("holders", text), callCount);
+  return runAsOwner(findBlock("deploy/holders", text), callCount);
 }
 
 /** The holder has its own keys for the RPC providers. */
@@ -47,7 +47,7 @@ async function runAs(holder: Holder, command: string): Promise<string> {
 }
 
 function pasteAs(holder: Holder, text: string): Promise<string> {
-  return runAs(holder, findBlock("holders", text));
+  return runAs(holder, findBlock("deploy/holders", text));
 }
 
 function listKeys(party: string): string {
@@ -55,7 +55,7 @@ function listKeys(party: string): string {
 }
 
 function verify(): Promise<string> {
-  return run(findBlock("holders", "dstack-cluster verify"));
+  return run(findBlock("deploy/holders", "dstack-cluster verify"));
 }
 
 /** Deletes the CVMs whose names end like this, with their disks. */
@@ -91,7 +91,7 @@ afterAll(async () => {
 
 step("the owner hands three members to a timelock, and the holders clone the folder", async () => {
   prepareClone(clone);
-  await reader.startRehearsal("holders");
+  await reader.startRehearsal("deploy/holders");
   reader.variables.set("DELAY", "3s");
   // The rehearsal's own files are not part of a real folder.
   await run(
@@ -123,7 +123,7 @@ step("three seats take one operation, and the parties end with 2, 2 and 1", asyn
 });
 
 step("an upgrade succeeds with late holders, and a pruning needs a quorum", async () => {
-  await reader.scheduleOnly(findBlock("holders", "--release"));
+  await reader.scheduleOnly(findBlock("deploy/holders", "--release"));
   await runAsOwner("true", 0);
   const whilePending = await runAs("bob", "npx dstack-cluster doctor");
   expect(whilePending).toMatch(/^warning +compose hash .* not allowed yet/m);
@@ -176,7 +176,7 @@ step("a recovery keeps the seats of the tokens' present holders", async () => {
   await reader.startServer(connect);
   const { written } = shop;
   await shop.stop();
-  await run(findBlock("backup", "backup today.backup").replace("2379", `${port}`));
+  await run(findBlock("operate/backup", "backup today.backup").replace("2379", `${port}`));
   await reader.stopServer(connect);
   await run("sh deployment/lose-machines.sh");
 
@@ -191,7 +191,7 @@ step("a recovery keeps the seats of the tokens' present holders", async () => {
 step("the owner revokes a seat", async () => {
   // The owner's members have moved since the guide's first sections.
   await runAsOwner(
-    findBlock("holders", "--remove bob1").replace('"$HOST1" "$HOST2"', '"$HOST3"'),
+    findBlock("deploy/holders", "--remove bob1").replace('"$HOST1" "$HOST2"', '"$HOST3"'),
     1,
   );
   expect(await verify()).not.toContain(await run('echo "$BOB"'));

@@ -4,7 +4,7 @@ import { patienceMs } from "../../support/patience.ts";
 import { findBlock, type Guide, readBlocks } from "./blocks.ts";
 import { openTerminal, type Terminal } from "./terminals.ts";
 
-const enterBlock = findBlock("dstack", "enter.sh");
+const enterBlock = findBlock("deploy/rehearsal", "enter.sh");
 const multisigCall =
   /To be sent by the timelock's multisig:.*?^ +to +(?<to>0x\w+).*?^ +data +(?<data>0x\w+)/ms;
 /** No guide needs more for one command. */
@@ -35,7 +35,7 @@ export function createReader(clone: string) {
     return openOutside(commands, [enterBlock, quickNpx, ...assignments].join("\n"));
   }
 
-  async function startRehearsal(guide: Guide = "dstack"): Promise<Terminal> {
+  async function startRehearsal(guide: Guide = "deploy/rehearsal"): Promise<Terminal> {
     const startBlock = findBlock(guide, "--rehearse --keep");
     const rehearsal = openOutside(startBlock);
     servers.set(startBlock, rehearsal);
@@ -57,7 +57,7 @@ export function createReader(clone: string) {
   }
 
   async function schedule(to: string, data: string): Promise<void> {
-    await run(`TO=${to} DATA=${data}\n${findBlock("timelock", "cast send")}`);
+    await run(`TO=${to} DATA=${data}\n${findBlock("deploy/timelock", "cast send")}`);
     multisigCalls.push(data);
   }
 
@@ -84,7 +84,6 @@ export function createReader(clone: string) {
       expect(await run(`echo "$${name}"`), name).not.toBe("");
     const outputs: string[] = [];
     for (const block of pasted.slice(0, blockCount)) {
-      if (block === enterBlock) continue;
       if (block.endsWith("# runs until Ctrl-C")) await startServer(block);
       else outputs.push(await run(block));
     }

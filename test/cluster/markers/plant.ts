@@ -21,7 +21,7 @@ export async function signIn(urls: readonly string[], name: string, password: st
   return { name, urls, token };
 }
 
-/** Creates a user as docs/access.md does, whose role may read and write under these prefixes. */
+/** Creates a user as docs/build/users.md does, whose role may read and write under these prefixes. */
 export async function addUser(
   root: Caller,
   user: { readonly name: string; readonly role: string; readonly password: string },

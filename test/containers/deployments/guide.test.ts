@@ -1,4 +1,4 @@
-/** The first example of docs/deployments.md, command by command. */
+/** The first example of docs/optional/containers.md, command by command. */
 import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
@@ -7,7 +7,7 @@ import { reserveLocation, startArgs } from "../../scripts/commands/start/command
 import { tagLocally } from "./members.ts";
 
 test("the guide's steps produce three responding replicas, and evidence of them", async () => {
-  const guide = readFileSync("docs/deployments.md", "utf8");
+  const guide = readFileSync("docs/optional/containers.md", "utf8");
   const [, text = ""] = /```sh\n(.*?)```/s.exec(guide) ?? [];
   const [start = "", ...rest] = text.split(/(?<!\\)\n/).filter(Boolean);
   const place = await reserveLocation(3);

@@ -1,4 +1,4 @@
-/** The routes that describe private state, and limit it (docs/reference/private-state.md). */
+/** The routes that describe private state, and limit it (docs/build/private-state.md). */
 import type { Context } from "hono";
 import { z } from "zod";
 import { hasPrivateFields } from "../../framework/privateTables.ts";

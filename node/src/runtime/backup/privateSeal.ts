@@ -1,5 +1,5 @@
 /**
- * The keys that protect private state in backups (docs/reference/private-state.md). Both derive from the app's key, so only the
+ * The keys that protect private state in backups (docs/build/private-state.md). Both derive from the app's key, so only the
  * members' code has them.
  *
  * Private records are encrypted with age, to this cluster and to the clusters in `PRIVATE_BACKUP_RECIPIENTS`. Anybody can

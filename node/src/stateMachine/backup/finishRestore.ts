@@ -132,7 +132,7 @@ function listGeneralNotes(
         ? "This cluster has simulated quotes, so it holds all effects. To run those of a service, use `dstack-cluster effects --release NAME`."
         : `Effects that were pending at the time of the backup run again, with the same ids: ${effectCount}. If the old cluster finished one later, its receiver must recognize the id.`),
     origin.recovery !== undefined &&
-      "If a service's wallet has sent transactions since the backup, its payments are held. docs/reference/effects.md shows how to review them.",
+      "If a service's wallet has sent transactions since the backup, its payments are held. docs/build/effects-and-events.md#held-payments shows how to review them.",
     origin.contract !== null &&
       !origin.isSameContract &&
       "Unless this is a local cluster, services have other secrets and wallets here, because those derive from the app's key. Fund the new wallets, and give them the roles of the old ones. Only CVMs of the old app can spend from the old wallets, or open what the old secrets encrypted.",

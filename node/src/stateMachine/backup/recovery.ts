@@ -1,5 +1,5 @@
 /**
- * A recovery restores one backup under its own contract (docs/security/recovery.md).
+ * A recovery restores one backup under its own contract (docs/security/private-state.md#recoveries).
  *
  * Invariant: a member serves nothing while the contract has a recovery that its state has not completed. That holds from a
  * new member's first moment, because it depends on no entry of the log. It holds for ever at a member of the old cluster.

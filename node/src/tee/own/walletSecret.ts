@@ -2,7 +2,7 @@
  * The secret that makes a wallet belong to one instance: a random part of the path from which its key is derived.
  *
  * All instances of an app share the app key from which dstack derives their keys. They do not share the data disk,
- * which dstack encrypts for one instance. docs/security/hosts.md explains this choice and its cost.
+ * which dstack encrypts for one instance. docs/security/hosts-and-network.md explains this choice and its cost.
  *
  * Safety assumes: the file is on the instance's encrypted disk, and nobody else reads it. Liveness assumes: the disk is
  * not lost. Without the file the instance has a different wallet.

@@ -68,6 +68,6 @@ export function describeCoverage({
 export function findGrantWarnings(list: PrivateGrants): readonly Warning[] {
   if (list.isComplete || list.hasAllEvents) return [];
   const remedy =
-    "run `verify` with a further --rpc that returns the events of all blocks in one query, or move to a new contract, as in docs/move.md";
+    "run `verify` with a further --rpc that returns the events of all blocks in one query, or move to a new contract, as in docs/operate/migrate.md";
   return [{ topic: "private grants", found: describeCoverage(list), remedy }];
 }

@@ -96,7 +96,7 @@ function drawOperation(drawing: Drawing, depth: number): object {
   const { random } = drawing;
   const kind = random.pick(["put", "range", "delete", "txn"]);
   if (kind === "range") return { request_range: drawRange(drawing) };
-  // Only etcd accepts a put within an open-ended deletion. docs/reference/private-state.md lists that difference.
+  // Only etcd accepts a put within an open-ended deletion. docs/build/private-state.md lists that difference.
   if (kind === "delete")
     return { request_delete_range: { ...drawKeys(random, false), prev_kv: true } };
   if (kind === "txn" && depth < 2) return { request_txn: drawTxn(drawing, depth + 1) };

@@ -70,7 +70,7 @@ test("a backup has no private name or value, and its hash can be checked without
   const sealed = await withSource({ file }, async (source) => source.sealed);
   expect(sealed).toMatchObject({ keys: 3 });
   expect(describePrivateState(sealed).join()).toContain("WARNING");
-  expect(describePrivateState(sealed, false).join()).toContain("docs/reference/standby.md");
+  expect(describePrivateState(sealed, false).join()).toContain("docs/operate/migrate.md");
   expect(describePrivateState(sealed, true).join()).not.toContain("WARNING");
 });
 

@@ -1,4 +1,4 @@
-/** What one member's host gets from that member's network and disk: docs/security/hosts.md. */
+/** What one member's host gets from that member's network and disk: docs/security/hosts-and-network.md. */
 import { cpSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { pipeline } from "node:stream";

@@ -128,7 +128,7 @@ describe("the billed CVMs", () => {
 
   test("the guide's trial updates three members of an ordinary account, and lists them", async () => {
     await bed.reset({ members: 0 });
-    const guide = readFileSync("docs/dstack.md", "utf8");
+    const guide = readFileSync("docs/deploy/phala.md", "utf8");
     // The guide's funds suit Base, and not anvil.
     for (const [, line = ""] of guide.matchAll(/--dir trial --fund \S+ (.*)/g)) {
       const args =

@@ -109,7 +109,7 @@ test("deploy and doctor name the way out for a contract that cannot allow anothe
 test("doctor names the way out for a member whose root is no longer allowed", () => {
   expect(checkMemberRoot("node1", first, [first, second])).toEqual([]);
   expect(checkMemberRoot("node1", first, [second])).toMatchObject([
-    { result: "ill", remedy: expect.stringContaining("removed too early") },
+    { result: "ill", remedy: expect.stringContaining("#if-the-old-root-was-removed-too-early") },
   ]);
 });
 

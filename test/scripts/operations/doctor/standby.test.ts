@@ -10,7 +10,7 @@ async function diagnose(fields: object) {
 }
 
 test("doctor asks for a standby only if the contract or the member cannot recover", async () => {
-  const warning = [{ remedy: expect.stringContaining("docs/reference/standby.md") }];
+  const warning = [{ remedy: expect.stringContaining("docs/operate/migrate.md") }];
   expect(await diagnose({ canRecover: true })).toEqual([]);
   expect(await diagnose({ canRecover: false })).toMatchObject(warning);
   expect(await diagnose({})).toMatchObject(warning);

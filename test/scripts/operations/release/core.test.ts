@@ -138,8 +138,8 @@ test.each([
   ["core image", core, () => listMemberPackageFiles(packageLists.core)],
   ["full image", node, () => listMemberPackageFiles(packageLists.node)],
   ["sidecar", sidecar, () => sidecarPackageFiles.map((path) => join(sidecar, path))],
-])("docs/security.md states the size of the %s", (row, image, listFiles) => {
-  const stated = readStatedSize(readFileSync(join(root, "docs/security.md"), "utf8"), row);
+])("docs/security/README.md states the size of the %s", (row, image, listFiles) => {
+  const stated = readStatedSize(readFileSync(join(root, "docs/security/README.md"), "utf8"), row);
   const measured = measureImage(image, listFiles());
   const advice = `update the page, because the image has ${JSON.stringify(measured)}`;
   expect(Math.abs(stated.lines / measured.lines - 1), advice).toBeLessThanOrEqual(0.02);

@@ -1,4 +1,4 @@
-/** The figures of "How much code you trust" in docs/security.md: as the page states them, and as its command measures them. */
+/** The figures of "How much code you trust" in docs/security/README.md: as the page states them, and as its command measures them. */
 import { globSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
 
@@ -12,7 +12,7 @@ export type ImageSize = {
 export function readStatedSize(page: string, row: string): ImageSize {
   const pattern = `^\\|[^|]*${row}[^|]*\\| ([\\d,]+) \\| (\\d+)[^|]*\\| (\\d+) MiB \\|$`;
   const [, lines, packages, mebibytes] = new RegExp(pattern, "m").exec(page) ?? [];
-  if (lines === undefined) throw new Error(`docs/security.md has no row of figures for "${row}"`);
+  if (lines === undefined) throw new Error(`docs/security/README.md has no row of figures for "${row}"`);
   return {
     lines: Number(lines.replaceAll(",", "")),
     packages: Number(packages),
