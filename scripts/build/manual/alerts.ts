@@ -13,7 +13,7 @@ const rulesPath = "compose/monitoring/rules.yaml";
 
 const introduction = `These are the alerts in \`${rulesPath}\`. Each fires once its condition has held for the time in the
 column "after". [Monitoring](docs/operate/monitoring.md) shows how to install them, and [Metrics](docs/reference/metrics.md) describes what they measure.
-[Errors and faults](docs/operate/troubleshooting.md#writes-have-stopped) explains what to do in each state in which writes stop.`;
+[Troubleshooting](docs/operate/troubleshooting.md#writes-have-stopped) explains what to do in each state in which writes stop.`;
 
 const ruleSchema = z.object({
   alert: z.string(),
