@@ -30,7 +30,9 @@ function readBlocks(guide: string) {
 }
 
 /** A step that both guides print is taken once. */
-const blocks = new Map(["build/first-service", "build/pages"].flatMap(readBlocks).map((each) => [each.text, each]));
+const blocks = new Map(
+  ["build/first-service", "build/pages"].flatMap(readBlocks).map((each) => [each.text, each]),
+);
 const unused = new Set(blocks.values());
 const folder = sharedFolder();
 const [tool, project] = [join(folder, "tool"), join(folder, "my-service")];

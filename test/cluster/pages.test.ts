@@ -14,7 +14,11 @@ const examples = [
   { page: "docs/build/http.md", has: "order-17", shows: '"consistency":"linearizable"' },
   { page: "docs/build/etcd-api.md", has: "v3/kv/range", shows: "greeting\nhello\n" },
   { page: "docs/security/verify.md", has: "/receipts/", shows: "The receipt is valid." },
-  { page: "docs/security/verify.md", has: "/proof?", shows: 'the key "greeting" had the value "hello"' },
+  {
+    page: "docs/security/verify.md",
+    has: "/proof?",
+    shows: 'the key "greeting" had the value "hello"',
+  },
 ];
 
 const hasEtcdctl = spawnSync("etcdctl", ["version"]).status === 0;

@@ -77,7 +77,8 @@ test("an interrupted rehearsal leaves no process and no disk behind", async () =
   });
   onTestFinished(() => void child.kill());
   const exited = once(child, "exit");
-  for await (const line of createInterface(child.stdout)) if (line.startsWith("Admit the members")) break;
+  for await (const line of createInterface(child.stdout))
+    if (line.startsWith("Admit the members")) break;
   child.kill("SIGINT");
   expect(await exited).toEqual([1, null]);
 

@@ -303,7 +303,8 @@ export const variables = {
       "SWHardeningNeeded",
     ]),
     group: "attestation",
-    description: "The accepted [TCB statuses](docs/start/glossary.md). `Revoked` is never accepted.",
+    description:
+      "The accepted [TCB statuses](docs/start/glossary.md). `Revoked` is never accepted.",
     setBy: "operator",
     threat: threats.weakAttestation,
   },

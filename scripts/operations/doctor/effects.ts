@@ -75,7 +75,8 @@ const mismatches: Readonly<
   "left-behind": {
     diagnose: doubtful,
     found: "it is private, but an earlier release has left its old rows where root can read them",
-    remedy: "replace the secrets in them, and delete the rows as docs/operate/upgrade.md#rows-that-a-private-table-has-left-behind describes",
+    remedy:
+      "replace the secrets in them, and delete the rows as docs/operate/upgrade.md#rows-that-a-private-table-has-left-behind describes",
   },
 };
 

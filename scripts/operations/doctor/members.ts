@@ -230,7 +230,11 @@ export async function checkClientEndpoint(
   const version = status.kind === "none" ? undefined : status.value.node?.version;
   if (version !== undefined && isTooOld(version)) {
     const found = `${endpoint} runs a release before ${oldestRelease}, so the other checks of it are not reliable`;
-    return failure(check, found, "upgrade the members, as in docs/operate/upgrade.md#upgrade-from-a-release-before-070");
+    return failure(
+      check,
+      found,
+      "upgrade the members, as in docs/operate/upgrade.md#upgrade-from-a-release-before-070",
+    );
   }
   const lastExit = status.kind === "none" ? undefined : status.value.lastExit;
   const isRecent = lastExit !== undefined && Date.now() - Date.parse(lastExit.time) < recentExitMs;

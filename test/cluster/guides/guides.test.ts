@@ -75,7 +75,9 @@ function step(title: string, take: () => Promise<void>): () => Promise<void> {
 }
 
 async function bootApp(options = "") {
-  const terminal = reader.open(findBlock("build/sidecar", "app shop --compose").replace(/#.*/, options));
+  const terminal = reader.open(
+    findBlock("build/sidecar", "app shop --compose").replace(/#.*/, options),
+  );
   const [, appId = "", hash = ""] = await terminal.waitFor(
     /app ID (\w+) and the compose hash (\w+)/,
   );
@@ -195,8 +197,12 @@ const deploy = coreStep("phala.md deploys three members on two machines", async 
 
 step("monitoring.md has Prometheus scrape every member, and evaluate the alerts", async () => {
   await follow("operate/monitoring");
-  await expect.poll(() => paste("operate/monitoring", "v1/targets"), slowly).toMatch(/^(?:up \S+\n?){3}$/);
-  await expect.poll(() => paste("operate/monitoring", "v1/alerts"), slowly).toContain("NeverBackedUp");
+  await expect
+    .poll(() => paste("operate/monitoring", "v1/targets"), slowly)
+    .toMatch(/^(?:up \S+\n?){3}$/);
+  await expect
+    .poll(() => paste("operate/monitoring", "v1/alerts"), slowly)
+    .toContain("NeverBackedUp");
   await Promise.all(["prometheus", "--metrics"].map(reader.stopServer));
 });
 
@@ -410,7 +416,8 @@ step("recover.md needs one delay after all hosts died and the image was delisted
   const before = await readComposeHash();
   // A recovery ends the app's watch and lease. Its sidecar keeps running.
   const { cvm } = await stopApp();
-  const [, osImage = ""] = /NEW_HASH=(\w+)/.exec(await paste("operate/recover", "break-cloud")) ?? [];
+  const [, osImage = ""] =
+    /NEW_HASH=(\w+)/.exec(await paste("operate/recover", "break-cloud")) ?? [];
   variables.set("NEW_HASH", osImage).set("BACKUP", "today.backup");
   await expectCalls(1, async () => {
     await expect(paste("operate/recover", "--recover")).rejects.toThrow("--move-to-os-image");

@@ -12,7 +12,8 @@ export type ImageSize = {
 export function readStatedSize(page: string, row: string): ImageSize {
   const pattern = `^\\|[^|]*${row}[^|]*\\| ([\\d,]+) \\| (\\d+)[^|]*\\| (\\d+) MiB \\|$`;
   const [, lines, packages, mebibytes] = new RegExp(pattern, "m").exec(page) ?? [];
-  if (lines === undefined) throw new Error(`docs/security/README.md has no row of figures for "${row}"`);
+  if (lines === undefined)
+    throw new Error(`docs/security/README.md has no row of figures for "${row}"`);
   return {
     lines: Number(lines.replaceAll(",", "")),
     packages: Number(packages),
