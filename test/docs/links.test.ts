@@ -3,7 +3,9 @@ import { existsSync, readFileSync } from "node:fs";
 import { dirname, join, normalize } from "node:path";
 import { expect, test } from "vitest";
 
-const pages = listFiles("*.md");
+const pages = execFileSync("git", ["ls-files", "-z", "*.md"], { encoding: "utf8" })
+  .split("\0")
+  .filter((path) => path !== "" && existsSync(path));
 
 test("every link between the project's files leads to a file, and to a heading in it", () => {
   expect(pages.length).toBeGreaterThan(20);
@@ -11,13 +13,9 @@ test("every link between the project's files leads to a file, and to a heading i
 });
 
 test("every page and heading that a message, an alert, a template or a comment refers to exists", () => {
-  const files = listFiles("node", "scripts", "compose", "compose.yaml", "contracts", "simulator");
-  // The files of a recorded release never change.
-  const references = files
-    .filter((file) => !file.startsWith("compose/releases/"))
-    .flatMap((file) => listPageReferences(file).map((target) => ({ file, target })));
-  expect(references.length).toBeGreaterThan(100);
-  expect(references.filter(({ target }) => !targetExists("README.md", target))).toEqual([]);
+  const references = listPageReferences();
+  expect(references.size).toBeGreaterThan(50);
+  expect([...references].filter((target) => !targetExists("README.md", target))).toEqual([]);
 });
 
 test("the npm package includes every file that the README links to, and every page that the manual links to", () => {
@@ -36,16 +34,14 @@ test("the npm package includes every file that the README links to, and every pa
   expect([...linked, ...linkedPages].filter((file) => !isPacked(file))).toEqual([]);
 });
 
-function listFiles(...patterns: readonly string[]): readonly string[] {
-  return execFileSync("git", ["ls-files", "-z", ...patterns], { encoding: "utf8" })
-    .split("\0")
-    .filter((path) => path !== "" && existsSync(path));
-}
-
-/** Leaves out the citations of dstack's own manual, which follow the name of its repository. */
-function listPageReferences(file: string): readonly string[] {
-  const text = readFileSync(file, "utf8").replace(/Dstack-TEE\/.*/g, "");
-  return text.match(/\bdocs\/[\w/-]+\.md(?:#[\w-]+)?/g) ?? [];
+/** Leaves out recorded releases, and the citations of dstack's own manual, which follow its repository's name. */
+function listPageReferences(): ReadonlySet<string> {
+  const paths = [".", ":!test", ":!compose/releases"];
+  const lines = execFileSync("git", ["grep", "-hIF", "docs/", "--", ...paths], {
+    encoding: "utf8",
+  });
+  const text = lines.replace(/Dstack-TEE\/dstack.*? docs\//g, "");
+  return new Set(text.match(/(?<!test\/)\bdocs\/[\w/-]+\.md(?:#[\w-]+)?/g));
 }
 
 function brokenLinks(page: string): readonly string[] {
