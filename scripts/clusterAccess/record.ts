@@ -28,11 +28,12 @@ const address = z.custom<`0x${string}`>(
 );
 const contractsSchema = z.object({
   contract: z.string(),
-  receiptVerifier: address,
-  jobBook: address,
-  deploymentBook: address,
-  governance: address,
+  receiptVerifier: address.exactOptional(),
+  jobBook: address.exactOptional(),
+  deploymentBook: address.exactOptional(),
+  governance: address.exactOptional(),
 });
+export type Contracts = z.infer<typeof contractsSchema>;
 
 const formatVersion = 2;
 const recordSchema = z.object({

@@ -7,9 +7,7 @@ import { deploymentBookAbi } from "../../node/src/chain/abi/deploymentBook.abi.t
 import type { Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { type Build, currentBuild, findDeployedBuild } from "./builds/build.ts";
 import { type Creation, encodeCreation } from "./factory.ts";
-
-/** anvil's first account, which sets up a development chain. */
-export const developmentAccount = "0xf39fd6e51aad88f6f4ce6ab8827279cfffb92266";
+import { developmentAccount } from "./outbox.ts";
 
 /** The deployment book that the current build creates on a new development chain. */
 export function developmentBookCreation(membership: string): Creation {

@@ -17,6 +17,11 @@ export type Creation = {
   readonly data: `0x${string}`;
 };
 
+/** A contract that `deploy` creates beside the membership contract. */
+export type NamedCreation = Creation & {
+  readonly kind: "receiptVerifier" | "jobBook" | "token" | "governance" | "timelock";
+};
+
 /** @param bytecode with the constructor's arguments @param salt 32 bytes */
 export function encodeCreation(bytecode: `0x${string}`, salt: `0x${string}`): Creation {
   const address = ContractAddress.fromCreate2({ from: factory, bytecode, salt });

@@ -11,9 +11,9 @@ import { clusterTokenAbi } from "../../node/src/chain/abi/governance.abi.ts";
 import { type Endpoint, hexText, parseResult } from "../../node/src/chain/endpoints/rpc.ts";
 import { decodeResult } from "../../node/src/lib/abiDecoding.ts";
 import { type Build, currentBuild, findDeployedBuild, type VoteTiming } from "./builds/build.ts";
-import { developmentAccount } from "./deploymentBook.ts";
 import { type Creation, encodeCreation } from "./factory.ts";
 import { clusterGovernanceAbi } from "./governance.bytecode.ts";
+import { developmentAccount } from "./outbox.ts";
 import { readVersion } from "./version.ts";
 
 type Address = `0x${string}`;
@@ -101,6 +101,12 @@ function developmentCreations(membership: string, build: Build) {
 /** The timelock is the first contract that the governance contract creates, so the nonce is 1. */
 export function computeTimelockAddress(governance: Address): Address {
   return ContractAddress.fromCreate({ from: governance, nonce: 1n }).toLowerCase() as Address;
+}
+
+/** @param recorded the governance's address, if it is known */
+export function computeVoteContracts(membership: string, founder: string, recorded?: Address) {
+  const governance = recorded ?? governanceCreations(membership, founder)[1].address;
+  return { governance, timelock: computeTimelockAddress(governance) };
 }
 
 const getters = {

@@ -12,6 +12,16 @@ import {
 import { revertText } from "../../node/src/chain/errors.ts";
 import { printError } from "../lib/terminal.ts";
 
+/** More gas than any of the contracts needs for its deployment. */
+export const creationGas = 16_000_000n;
+/** anvil's first account, which sets up a development chain. */
+export const developmentAccount = "0xf39fd6e51aad88f6f4ce6ab8827279cfffb92266";
+
+export type DevelopmentChain = {
+  readonly rpcUrl: string;
+  readonly deployment: { readonly contract: string };
+};
+
 export type Call = {
   readonly to?: string;
   readonly data?: string;

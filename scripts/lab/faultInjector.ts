@@ -8,7 +8,7 @@
  */
 
 import { nodeName } from "../clusterAccess/addresses.ts";
-import type { Contracts } from "../contracts/contracts.ts";
+import type { Contracts } from "../clusterAccess/record.ts";
 import { ChangeError } from "../lib/failure.ts";
 import type { Blocks } from "../local/chain/blocks.ts";
 import type {

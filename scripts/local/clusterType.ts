@@ -1,6 +1,5 @@
 import type { Layout } from "../clusterAccess/layout.ts";
-import type { ClusterRecord } from "../clusterAccess/record.ts";
-import type { Contracts } from "../contracts/contracts.ts";
+import type { ClusterRecord, Contracts } from "../clusterAccess/record.ts";
 import type { RecordedProcess } from "../lib/supervisor.ts";
 import type { SourceOptions } from "../operations/backup/openSource.ts";
 import type { RestoreResult } from "../operations/backup/restore.ts";

@@ -20,9 +20,9 @@ import { createLayout } from "../../scripts/clusterAccess/layout.ts";
 import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
 import { main as governance } from "../../scripts/commands/governance/main.ts";
 import { main as workload } from "../../scripts/commands/workload.ts";
-import { developmentAccount } from "../../scripts/contracts/deploymentBook.ts";
 import { developmentGovernanceCreation } from "../../scripts/contracts/governance.ts";
 import { computeJobAddresses } from "../../scripts/contracts/jobBook.ts";
+import { developmentAccount } from "../../scripts/contracts/outbox.ts";
 import type { Cluster } from "../../scripts/local/clusterType.ts";
 import { startCluster } from "../../scripts/local/launch.ts";
 import {

@@ -17,7 +17,7 @@ import { main as governance } from "../../scripts/commands/governance/main.ts";
 import { main as job } from "../../scripts/commands/job/main.ts";
 import { main } from "../../scripts/commands/move/main.ts";
 import { main as workload } from "../../scripts/commands/workload.ts";
-import { developmentAccount } from "../../scripts/contracts/deploymentBook.ts";
+import { developmentAccount } from "../../scripts/contracts/outbox.ts";
 import { setUp } from "../../scripts/local/chain/setup.ts";
 import { planBackupCopy } from "../../scripts/operations/move/byBackup.ts";
 import { openCluster } from "../../scripts/operations/move/cluster.ts";

@@ -5,7 +5,7 @@ import { readdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { expect, onTestFinished, test } from "vitest";
-import { developmentAccount } from "../../scripts/contracts/deploymentBook.ts";
+import { developmentAccount } from "../../scripts/contracts/outbox.ts";
 import { identifyProcess } from "../../scripts/lib/identity.ts";
 import { computeComposeHash } from "../../scripts/operations/release/composeHash.ts";
 import { program, tryCli } from "../support/commandLine.ts";

@@ -1,4 +1,12 @@
-import type { ReputationBook } from "./reputation/index.ts";
+export type ReputationBook = {
+  /** 0x-hex in lower case. */
+  readonly address: string;
+  /**
+   * RPC endpoints of the contract's chain, which are never included in messages; undefined for the membership
+   * contract's chain.
+   */
+  readonly rpcUrls: readonly string[] | undefined;
+};
 
 /** Systems outside the cluster. Each is null if it is not configured. */
 export type ExternalSystems = {

@@ -18,7 +18,7 @@ export type OptionalServices = {
   loadMirror?(databaseUrl: string): Promise<AnyService>;
 };
 
-const loaders: Readonly<Record<Exclude<BuiltInName, "counter">, ServiceLoader>> = {
+const loaders: Partial<Record<BuiltInName, ServiceLoader>> = {
   flags: { load: async () => (await import("./flags/index.ts")).flags },
   events: {
     async load(_, disabled) {

@@ -6,16 +6,17 @@ import { writeFileSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import { deflateRawSync } from "node:zlib";
 import * as Hex from "ox/Hex";
-import { currentBuild, releasedBuilds } from "../../contracts/builds/build.ts";
 import { membershipBytecode } from "../../contracts/membership.bytecode.ts";
 import { printLine } from "../../lib/terminal.ts";
+import { optional } from "../../optionalSystems.ts";
 
 const [release = ""] = process.argv.slice(2);
 if (!/^[0-9a-f]{8}$/.test(release)) {
   throw new Error("expected the first eight characters of the release's commit");
 }
-const previous = releasedBuilds().at(-1);
-if (!isDeepStrictEqual(currentBuild, previous)) {
+const currentBuild = optional.builds?.currentBuild;
+const previous = optional.builds?.releasedBuilds().at(-1);
+if (currentBuild !== undefined && !isDeepStrictEqual(currentBuild, previous)) {
   const bytecode = Object.fromEntries(
     findChanges(currentBuild.bytecode, previous?.bytecode).map(([name, code]) => {
       return [name, compressBytecode(code)];

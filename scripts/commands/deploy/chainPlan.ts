@@ -3,7 +3,6 @@
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { DataFee } from "../../../node/src/chain/wallet/dataFee.ts";
 import { UsageError } from "../../lib/command.ts";
-import type { Allowlists } from "../../operations/deploy/allowlists.ts";
 import { type Apps, chooseRemovedImages, noApps, readApps } from "../../operations/deploy/apps.ts";
 import {
   findInvitationRefusals,
@@ -25,6 +24,7 @@ import {
 } from "../../operations/deploy/gas.ts";
 import { formatInvitationHint } from "../../operations/deploy/invitations.ts";
 import { kmsReader } from "../../operations/deploy/kms.ts";
+import type { Allowlists } from "../../operations/deploy/membership.ts";
 import { findMissingProtections } from "../../operations/deploy/missingProtections.ts";
 import { listPublishedSecrets } from "../../operations/deploy/moveSecrets.ts";
 import type { DeployOptions } from "../../operations/deploy/options.ts";

@@ -18,7 +18,6 @@ import { checkPlannedRecovery } from "../../operations/doctor/armedRecovery.ts";
 import { checkChain, checkRequests } from "../../operations/doctor/chain.ts";
 import { checkCompose } from "../../operations/doctor/compose.ts";
 import { checkContract } from "../../operations/doctor/contract.ts";
-import { checkDatabase } from "../../operations/doctor/database.ts";
 import {
   catchAsFailure,
   type Diagnosis,
@@ -29,7 +28,7 @@ import { checkFinality } from "../../operations/doctor/finality.ts";
 import { checkGatewayLimits } from "../../operations/doctor/gatewayLimit.ts";
 import { checkGateways } from "../../operations/doctor/gateways.ts";
 import { checkLocalCluster } from "../../operations/doctor/local.ts";
-import { checkEngine, checkGuestAgent, checkPccs } from "../../operations/doctor/machine.ts";
+import { checkGuestAgent, checkPccs } from "../../operations/doctor/machine.ts";
 import { checkMembers, checkMembersWithoutChain } from "../../operations/doctor/members.ts";
 import type { ProviderQuery } from "../../operations/doctor/provider.ts";
 import { checkMovedSecrets } from "../../operations/doctor/publishedSecrets.ts";
@@ -43,6 +42,7 @@ import {
 import { listMemberAddresses } from "../../operations/provision/memberAddresses.ts";
 import { formatDeployCommand } from "../../operations/provision/readiness.ts";
 import { computeComposeHash } from "../../operations/release/composeHash.ts";
+import { optional } from "../../optionalSystems.ts";
 import { parseDoctorOptions } from "./cli.ts";
 
 type ProviderCheck = (rpc: Endpoint, query: ProviderQuery) => Promise<readonly Diagnosis[]>;
@@ -99,7 +99,8 @@ async function checkLocalTarget(
     return [...diagnoses, failure("database", "DATABASE_URL cannot be read", remedy)];
   }
   const url = withPassword(database, DATABASE_PASSWORD || undefined) ?? database;
-  return [...diagnoses, ...(await checkDatabase(url, { timeoutMs, isBesideNodes: true }))];
+  const found = await optional.checkDatabase?.(url, { timeoutMs, isBesideNodes: true });
+  return [...diagnoses, ...(found ?? [])];
 }
 
 async function checkDstackCluster(
@@ -150,10 +151,16 @@ async function checkDstackCluster(
         ]
       : []),
     // Outside the CVM, the socket's path would refer to this machine's container engine instead of the node's.
-    ...(isInCvm && dockerSocket !== null ? [checkEngine(dockerSocket)] : []),
+    ...(isInCvm && dockerSocket !== null ? [optional.checkEngine?.(dockerSocket) ?? []] : []),
     ...(databaseUrl === null
       ? []
-      : [checkDatabase(databaseUrl, { timeoutMs, isBesideNodes: isInCvm, mayLackPassword })]),
+      : [
+          optional.checkDatabase?.(databaseUrl, {
+            timeoutMs,
+            isBesideNodes: isInCvm,
+            mayLackPassword,
+          }) ?? [],
+        ]),
     catchAsFailure(
       checkPccs(config, timeoutMs),
       "PCCS",

@@ -29,7 +29,7 @@ import {
   writeRecord,
 } from "../../operations/move/record.ts";
 import { inspectTarget, type RestoreTarget } from "../../operations/move/restoreTarget.ts";
-import { findUnsettled } from "../../operations/move/unsettled.ts";
+import { optional } from "../../optionalSystems.ts";
 import { type MoveOptions, parseMoveOptions } from "./cli.ts";
 import { buildReport, findBlockers, type MoveFindings } from "./report.ts";
 
@@ -52,7 +52,8 @@ async function move(old: Cluster, next: Cluster, options: MoveOptions): Promise<
   const isRestoring = restoreTarget.restore?.isFinished === false;
   const record = isRestoring ? null : await findRecord(old, next, restoreTarget);
   setProgress("Reading both clusters");
-  const unsettled = await findUnsettled(old);
+  const checks = await optional.loadMoveChecks?.();
+  const unsettled = (await checks?.findUnsettled(old)) ?? { jobs: [], proposals: [] };
   const { governance, missing } = await planGovernance(old, isRestoring ? null : next, sharesChain);
   const [source, target] = await Promise.all([
     readContent(old),

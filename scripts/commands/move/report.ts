@@ -2,11 +2,10 @@
 import * as Value from "ox/Value";
 import { shellWord } from "../../lib/shellWord.ts";
 import type { Access, Grant } from "../../operations/move/access.ts";
-import type { Cluster } from "../../operations/move/cluster.ts";
+import type { Cluster, Unsettled } from "../../operations/move/cluster.ts";
 import type { Governance } from "../../operations/move/governance.ts";
 import { type KeyInventory, type Losses, recordKey } from "../../operations/move/keys.ts";
 import type { Copy } from "../../operations/move/record.ts";
-import type { Unsettled } from "../../operations/move/unsettled.ts";
 import type { MoveOptions } from "./cli.ts";
 import { describeMethod, type MethodReport } from "./methodReport.ts";
 

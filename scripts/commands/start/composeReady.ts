@@ -10,18 +10,14 @@ import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { get } from "../../clusterAccess/request.ts";
+import type { DevelopmentChain } from "../../contracts/outbox.ts";
 import { describeError } from "../../lib/failure.ts";
 import { printError, printLine } from "../../lib/terminal.ts";
 import { pollUntil } from "../../lib/wait.ts";
 import { readContractFile } from "../../local/chain/contractFile.ts";
 import { hasStarted, whyNotServing } from "../../local/node.ts";
+import { optional } from "../../optionalSystems.ts";
 import { advanceClockForJobs } from "./clock.ts";
-import {
-  type DevelopmentChain,
-  followDeploymentBook,
-  followGovernance,
-  lacksEvents,
-} from "./governance.ts";
 import { formatReadyMessage } from "./readyMessage.ts";
 
 const responseTimeoutMs = 30_000;
@@ -90,13 +86,17 @@ async function waitUntilServing(urls: readonly string[]): Promise<void> {
 
 /** The cluster is useful without these contracts, so a failure is only reported. */
 async function followContracts(chain: DevelopmentChain, member: string): Promise<void> {
-  if (await lacksEvents(member)) return;
+  const follower = await optional.loadFollower?.();
+  if (follower === undefined || (await follower.lacksEvents(member))) return;
   const warn = (contractName: string, command: string) => (error: unknown) =>
     printLine(
       `The nodes do not follow ${contractName}: ${describeError(error)}. Run: npx dstack-cluster ${command}`,
     );
-  await followDeploymentBook(chain, member).catch(warn("the deployment book", "deployment book"));
-  await followGovernance(chain, member)
+  await follower
+    .followDeploymentBook(chain, member)
+    .catch(warn("the deployment book", "deployment book"));
+  await follower
+    .followGovernance(chain, member)
     .then(() => waitUntilGovernanceIsRead(member))
     .catch(warn("the governance", "governance"));
 }

@@ -7,13 +7,9 @@ import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { get, put, type TextResponse, unavailableStatuses } from "../../clusterAccess/request.ts";
 import { findDevelopmentBook } from "../../contracts/deploymentBook.ts";
 import { findDevelopmentGovernance, readGovernanceAddresses } from "../../contracts/governance.ts";
+import type { DevelopmentChain } from "../../contracts/outbox.ts";
 import { pollUntil } from "../../lib/wait.ts";
 import { findJobBookSource, sources, toEventSource } from "../../operations/governance/sources.ts";
-
-export type DevelopmentChain = {
-  readonly rpcUrl: string;
-  readonly deployment: { readonly contract: string };
-};
 
 /** Long, because a request may have to wait until a leader is elected. */
 const responseTimeoutMs = 30_000;

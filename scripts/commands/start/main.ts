@@ -191,17 +191,17 @@ async function startOrRecover(
 /** A cluster is useful without governance, so a failure is only reported. */
 async function setUpGovernance(cluster: Cluster, report: (line: string) => void): Promise<void> {
   // Loaded only now, because it would delay the start.
-  const { followDeploymentBook, followGovernance, lacksEvents } = await import("./governance.ts");
-  if (await lacksEvents(firstNodeUrl(cluster))) return;
+  const follower = await (await import("../../optionalSystems.ts")).optional.loadFollower?.();
+  if (follower === undefined || (await follower.lacksEvents(firstNodeUrl(cluster)))) return;
   try {
-    await followGovernance(cluster, firstNodeUrl(cluster));
+    await follower.followGovernance(cluster, firstNodeUrl(cluster));
   } catch (error) {
     const remedy = `\`npx dstack-cluster governance${formatDataDirOption(cluster.layout)}\``;
     report(
       `the members do not follow the governance contracts: ${describeError(error)}; run ${remedy} to set it up`,
     );
   }
-  await followDeploymentBook(cluster, firstNodeUrl(cluster)).catch((error: unknown) => {
+  await follower.followDeploymentBook(cluster, firstNodeUrl(cluster)).catch((error: unknown) => {
     const remedy = `\`npx dstack-cluster deployment book${formatDataDirOption(cluster.layout)}\``;
     report(
       `the members do not follow the deployment book: ${describeError(error)}; run ${remedy} to set it up`,

@@ -3,9 +3,9 @@ import { relative } from "node:path";
 import { pageUrl, providerName } from "../../clusterAccess/addresses.ts";
 import { attestationRoot } from "../../clusterAccess/layout.ts";
 import { getPccsPort, host, publicOffset } from "../../clusterAccess/ports.ts";
+import type { Contracts } from "../../clusterAccess/record.ts";
 import { type ClusterRecord, readRecord } from "../../clusterAccess/record.ts";
 import { formatDataDirOption } from "../../clusterAccess/runningCluster.ts";
-import type { Contracts } from "../../contracts/contracts.ts";
 import { columns } from "../../lib/columns.ts";
 import { shellWord } from "../../lib/shellWord.ts";
 import type { Cluster, ClusterNode } from "../../local/clusterType.ts";
@@ -72,8 +72,8 @@ export function formatOverview(
       : [
           `  with the services of ${services}: see ${nodes[0]?.url}/docs, and \`dstack-cluster effects\` for their wallets`,
         ]),
-    `  job book ${jobBook}, receipt verifier ${receiptVerifier}`,
-    `  deployment book ${deploymentBook}, governance ${governance}`,
+    ...(jobBook ? [`  job book ${jobBook}, receipt verifier ${receiptVerifier}`] : []),
+    ...(governance ? [`  deployment book ${deploymentBook}, governance ${governance}`] : []),
     `  simulated quotes: root certificate ${shortenPath(root)}, collateral at ${pccs}`,
     `  data in ${shortenPath(layout.dataDir)}, logs in ${shortenPath(layout.logDir)}`,
     ...describeOutsideStores(process.env).map((line) => `  ${line}`),

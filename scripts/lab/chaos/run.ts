@@ -6,6 +6,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { z } from "zod";
 import { createRandom } from "../../lib/random.ts";
 import { pollUntil } from "../../lib/wait.ts";
+import { optional } from "../../optionalSystems.ts";
 import {
   type ClusterUnderTest,
   listClientEndpoints,
@@ -17,7 +18,6 @@ import { type ChainClients, startChainClients } from "./clients/chainClients.ts"
 import { incrementOnce, runClient } from "./clients/client.ts";
 import { type DeploymentClient, startDeploymentClient } from "./clients/deploymentClient.ts";
 import { runFlagClients } from "./clients/flagClients.ts";
-import { startJobClients } from "./clients/jobClients.ts";
 import { runLockClients } from "./clients/lockClients.ts";
 import { createLongReadClient, type LongReadClient } from "./clients/longReadClient.ts";
 import { runOwnWriteClient } from "./clients/ownWriteClient.ts";
@@ -75,6 +75,7 @@ export async function run(options: RunOptions): Promise<Run> {
   const { testCluster, durationMs, signal, seed, pauseMs } = options;
   const { nodes, sidecars } = testCluster;
   const endpoints = listClientEndpoints(testCluster);
+  const market = await optional.loadJobClients?.();
   const recorder = createRecorder();
   const watch = watchNodes(nodes, recorder.nowNs);
   const processor = watchProcessor(recorder.nowNs);
@@ -94,7 +95,7 @@ export async function run(options: RunOptions): Promise<Run> {
   const longReads = createLongReadClient({ nodes: endpoints, members: nodes, watchedRevision });
   const flags = runFlagClients(clientOptions(1_000));
   const reads = runOwnWriteClient(clientOptions(5_000));
-  const jobs = startJobClients(clientOptions(2_000), nodes);
+  const jobs = market?.startJobClients(clientOptions(2_000), nodes);
   const recovery = createRecoverySignal();
   const locking = runLockClients({ ...clientOptions(3_000), recovered: recovery.recovered });
   const chainClients = startChainClients(clientOptions(4_000), testCluster);
@@ -124,7 +125,7 @@ export async function run(options: RunOptions): Promise<Run> {
   // Wait for these before reading the final logs, because expiring leases still append entries.
   const [storeEvidence, jobHistory, deploymentHistory, chainHistory] = await Promise.all([
     store.finish(),
-    jobs.settled(),
+    jobs?.settled() ?? { checks: [], records: {} },
     deployment?.settled() ?? null,
     chainClients?.settled() ?? null,
   ]);

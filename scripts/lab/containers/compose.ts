@@ -9,7 +9,6 @@ import {
 } from "../../clusterAccess/docker/clusterContainers.ts";
 import { readContractAddress } from "../../clusterAccess/docker/contract.ts";
 import { pauseContainer } from "../../clusterAccess/docker/pause.ts";
-import { findContracts } from "../../contracts/contracts.ts";
 import { handOver } from "../../local/chain/blocks.ts";
 import {
   type DiskFaults,
@@ -17,6 +16,7 @@ import {
   type NodeFaults,
   noSavedDiskError,
 } from "../faultInjector.ts";
+import { findContracts } from "../findContracts.ts";
 import { containerAgents } from "./agents.ts";
 import { containerChain } from "./chain.ts";
 import { containerClones } from "./clones.ts";

@@ -11,6 +11,7 @@ import { isRunning } from "../../lib/identity.ts";
 import { isStopped } from "../../lib/stopped.ts";
 import type { NodeFaultLabel } from "../../local/control/messages.ts";
 import type { FaultInjector } from "../faultInjector.ts";
+import { findContracts } from "../findContracts.ts";
 import { noAgentLabel, type Observation, type ObservedNode, observeNode } from "../observation.ts";
 
 export type Observer = Pick<FaultInjector, "observe" | "contracts">;
@@ -31,7 +32,6 @@ export function observeProcesses(
     async contracts() {
       const record = requireRunningRecord(layout);
       if (record.contracts !== undefined) return record.contracts;
-      const { findContracts } = await import("../../contracts/contracts.ts");
       const rpc = createRpcEndpoint(localRpcUrl(record.basePort), 0, searchTimeoutMs);
       return findContracts(rpc, requireContract(record));
     },

@@ -1,7 +1,6 @@
 /** Fault injection for the cluster of a rehearsal, from a terminal in its workspace. */
 import { dirname, join } from "node:path";
 import { nodeName } from "../../clusterAccess/addresses.ts";
-import { findContracts } from "../../contracts/contracts.ts";
 import { isStopped } from "../../lib/stopped.ts";
 import { createBlockControls, fetchBlockNumber, handOver } from "../../local/chain/blocks.ts";
 import type { FaultRequest } from "../../local/control/messages.ts";
@@ -16,6 +15,7 @@ import {
   refuseFault,
 } from "../../local/rehearsal/running.ts";
 import type { FaultInjector } from "../faultInjector.ts";
+import { findContracts } from "../findContracts.ts";
 import { type Observation, observeNode } from "../observation.ts";
 import { localDisks } from "./processes.ts";
 

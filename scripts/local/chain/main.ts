@@ -45,9 +45,9 @@ async function main(): Promise<number> {
     const outcome = deployment.deployed ? "deployed" : "found";
     printLine(`contract ${deployment.contract} ${outcome} on chain ${deployment.chainId}`);
     const { jobBook, deploymentBook, governance } = deployment.contracts;
-    printLine(`job book ${jobBook}`);
-    printLine(`deployment book ${deploymentBook}`);
-    printLine(`governance ${governance}`);
+    if (jobBook) printLine(`job book ${jobBook}`);
+    if (deploymentBook) printLine(`deployment book ${deploymentBook}`);
+    if (governance) printLine(`governance ${governance}`);
     return 0;
   } catch (error) {
     printLine(error instanceof Error ? error.message : String(error));

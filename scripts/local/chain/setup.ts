@@ -11,24 +11,17 @@ import * as ContractAddress from "ox/ContractAddress";
 import * as Value from "ox/Value";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { createRpcEndpoint, type Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import type { Contracts } from "../../clusterAccess/record.ts";
 import { type AgentAddress, type Candidate, readCandidates } from "../../contracts/candidates.ts";
-import type { Contracts } from "../../contracts/contracts.ts";
-import { findDevelopmentBook } from "../../contracts/deploymentBook.ts";
-import { factory, findMissingContracts } from "../../contracts/factory.ts";
-import {
-  computeTimelockAddress,
-  developmentGovernanceCreation,
-  findDevelopmentContracts,
-} from "../../contracts/governance.ts";
-import { findJobContracts } from "../../contracts/jobBook.ts";
 import {
   type MembershipReader,
   membershipReader,
   type NodeOnChain,
 } from "../../contracts/membership.ts";
 import { membershipCreation } from "../../contracts/membershipCreation.ts";
-import { fetchQuantity, type Outbox, openOutbox } from "../../contracts/outbox.ts";
+import { creationGas, fetchQuantity, type Outbox, openOutbox } from "../../contracts/outbox.ts";
 import { callGas, lend, mint } from "../../contracts/tokens.ts";
+import { optional } from "../../optionalSystems.ts";
 import { chooseSpareTokens } from "./spareTokens.ts";
 
 export type SetUpRequest = {
@@ -70,8 +63,6 @@ export class SetUpError extends Error {
 /** Enough for years of registrations and votes on a development chain. */
 const funds = Value.fromEther("100");
 const fundsMin = Value.fromEther("1");
-/** More gas than any of the contracts needs for its deployment. */
-const creationGas = 16_000_000n;
 /** Gas of a transfer to a wallet that is not a contract. */
 const transferGas = 21_000n;
 /** More members than a cluster needs at first, so that members can be added later. */
@@ -107,28 +98,12 @@ export async function setUp(request: SetUpRequest): Promise<Deployment> {
   const nodes = await Promise.all(candidates.map((candidate) => readNode(reader, candidate)));
   await grantTokens(rpc, outbox, address, nodes, reader);
   for (const node of nodes) await fund(rpc, outbox, node);
-  const [receiptVerifier, jobBook] = await findJobContracts(rpc, address);
-  for (const { kind, data } of await findMissingContracts(rpc, [receiptVerifier, jobBook])) {
-    await outbox.send(`deploy the ${kind}`, { to: factory, data });
-  }
-  const deploymentBook = await findDevelopmentBook(rpc, address);
-  const [token, governance] = await findDevelopmentContracts(rpc, address);
-  const otherContracts = [deploymentBook, token, governance];
-  for (const { address: target, data } of await findMissingContracts(rpc, otherContracts)) {
-    // Set the gas explicitly: an estimate for the governance contract would fail until its token's deployment is mined.
-    await outbox.send(`deploy ${target}`, { to: factory, data, gas: creationGas });
-  }
+  const contracts = await optional.developmentChain?.deployContracts(rpc, address, outbox);
   await outbox.waitUntilMined(timeoutMs);
   return {
     chainId: Number(chainId),
     contract: address,
-    contracts: {
-      contract: address,
-      receiptVerifier: receiptVerifier.address,
-      jobBook: jobBook.address,
-      deploymentBook: deploymentBook.address,
-      governance: governance.address,
-    },
+    contracts: contracts ?? { contract: address },
     appId: firstCandidate.appId,
     nodes,
     deployed: existingContract === null,
@@ -208,7 +183,8 @@ async function configure(outbox: Outbox, address: string, app: Candidate): Promi
     data: AbiFunction.encodeData(setAllowAnyDevice, [true]),
   });
   // The operator remains the owner until a governance vote accepts the transfer.
-  const timelock = computeTimelockAddress(developmentGovernanceCreation(address).address);
+  const timelock = optional.developmentChain?.computeTimelock(address);
+  if (timelock === undefined) return;
   await outbox.send("offer the contract's ownership to the governance", {
     to: address,
     gas: callGas,

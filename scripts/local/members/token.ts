@@ -4,21 +4,12 @@
  */
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { localRpcUrl, nodeName } from "../../clusterAccess/addresses.ts";
-import { formatDataDirOption } from "../../clusterAccess/runningCluster.ts";
-import {
-  computeTimelockAddress,
-  findDevelopmentGovernance,
-  readGovernanceAddresses,
-} from "../../contracts/governance.ts";
 import { membershipReader } from "../../contracts/membership.ts";
 import { openOutbox } from "../../contracts/outbox.ts";
-import {
-  findProposal,
-  formatCallArguments,
-  formatProposeCommand,
-} from "../../contracts/proposal.ts";
+import { formatCallArguments } from "../../contracts/proposal.ts";
 import { encodeMint } from "../../contracts/tokens.ts";
 import { ChangeError } from "../../lib/failure.ts";
+import { optional } from "../../optionalSystems.ts";
 import type { Context } from "../context.ts";
 
 const callTimeoutMs = 5_000;
@@ -36,21 +27,14 @@ export async function requireToken({ record, layout }: Context): Promise<void> {
 
   const name = nodeName(lastNumber + 1);
   const data = encodeMint(operator, name);
-  const governance = await findDevelopmentGovernance(rpc, contract);
-  if (owner !== computeTimelockAddress(governance)) {
+  const vote = await optional.loadMintVote?.();
+  const nextStep = await vote?.describeVote(rpc, owner, { to: contract, data }, layout);
+  if (!nextStep) {
     throw new ChangeError(
       `${name} needs a token, which only the contract's owner can mint, ${owner}: ` +
         `expected it to call ${contract} ${formatCallArguments(data)}`,
     );
   }
-  const mintCall = { to: contract, data };
-  const { governor } = await readGovernanceAddresses(rpc, governance);
-  const proposed = await findProposal(mintCall, governor, rpc);
-  const dataDirOption = formatDataDirOption(layout);
-  const nextStep =
-    proposed === null
-      ? `Propose it:\n  ${formatProposeCommand([mintCall], dataDirOption)}`
-      : `It is already proposed. To execute it once the vote has passed:\n  npx dstack-cluster governance carry ${proposed} --wait${dataDirOption}`;
   throw new ChangeError(
     `${name} needs a token, which only a governance vote can mint, because governance owns the contract. ${nextStep}\n` +
       "Once that proposal has passed and is executed, run this again",

@@ -11,8 +11,7 @@ import {
 } from "../../../node/src/runtime/backup/format.ts";
 import { createFrameDigest } from "../../../node/src/runtime/backup/sealCheck.ts";
 import { longTexts } from "../../../node/src/runtime/lib/longTexts.ts";
-import { computeCid } from "../../../node/src/services/content/cid.ts";
-import { fileBytesMax } from "../../../node/src/services/content/parts.ts";
+import { computeCid, fileBytesMax } from "../../../node/src/services/content/cid.ts";
 import { allLeases } from "../../../node/src/stateMachine/etcd/leases.ts";
 import { enabledKey, rootKey } from "../../../node/src/stateMachine/etcd/rights.ts";
 import { sha256Bytes } from "../../../node/src/storage/digest.ts";

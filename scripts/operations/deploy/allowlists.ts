@@ -7,16 +7,8 @@
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import { union } from "./chooseDeployment.ts";
 import { type Bytes32, listDevices } from "./deployment.ts";
+import type { Allowlists } from "./membership.ts";
 import type { DesiredState } from "./planTypes.ts";
-
-export type Allowlists = {
-  readonly composeHashes: readonly Bytes32[];
-  readonly allowAnyDevice: boolean;
-  readonly devices: readonly Bytes32[];
-  /** Whether the list of OS images is enforced. If no image is listed, any image may run. */
-  readonly restrictsOsImages: boolean;
-  readonly osImages: readonly Bytes32[];
-};
 
 /** The code that a node runs, according to its own quote. */
 export type Measurements = {

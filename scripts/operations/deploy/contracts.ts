@@ -2,15 +2,13 @@
  * Finds the addresses of the contracts other than the membership contract, and which of them still have to be created.
  */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { findMissingContracts } from "../../contracts/factory.ts";
-import { findGovernance, type GovernanceContract } from "../../contracts/governance.ts";
-import { findJobContracts, type JobContract } from "../../contracts/jobBook.ts";
-import { type TimelockContract, timelockCreation } from "../../contracts/plainTimelock.ts";
+import { findMissingContracts, type NamedCreation } from "../../contracts/factory.ts";
+import { timelockCreation } from "../../contracts/plainTimelock.ts";
+import { optional } from "../../optionalSystems.ts";
 import type { Address, Deployment } from "./deployment.ts";
 import { hasCode } from "./sendSteps.ts";
 
 type DeploymentWithContract = Deployment & { readonly contract: Address };
-type Contract = JobContract | GovernanceContract | TimelockContract;
 
 /**
  * Records the address of each contract. A recorded address is kept if a contract exists there, because an earlier
@@ -36,7 +34,7 @@ export async function locateContracts(
 export async function missingContracts(
   rpc: Endpoint,
   deployment: DeploymentWithContract,
-): Promise<readonly Contract[]> {
+): Promise<readonly NamedCreation[]> {
   const { contracts } = deployment;
   const wanted = await findWantedContracts(rpc, deployment);
   // A contract whose recorded address differs from the derived one exists already.
@@ -49,10 +47,10 @@ export async function missingContracts(
 async function findWantedContracts(
   rpc: Endpoint,
   { contract, jobBook, founder, timelock }: DeploymentWithContract,
-): Promise<readonly Contract[]> {
+): Promise<readonly NamedCreation[]> {
   return [
-    ...(jobBook ? await findJobContracts(rpc, contract) : []),
-    ...(founder === null ? [] : await findGovernance(rpc, contract, founder)),
+    ...(jobBook ? ((await optional.findJobContracts?.(rpc, contract)) ?? []) : []),
+    ...(founder === null ? [] : ((await optional.findGovernance?.(rpc, contract, founder)) ?? [])),
     ...(timelock === undefined ? [] : [timelockCreation(contract, timelock)]),
   ];
 }

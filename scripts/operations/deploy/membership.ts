@@ -10,8 +10,16 @@ import type { DeclaredRecovery } from "../../../node/src/stateMachine/backup/rec
 import { membershipReader, type NodeOnChain, type Token } from "../../contracts/membership.ts";
 import type { NamedToken } from "../../contracts/namedTokens.ts";
 import { createViemActions, nullIfLacking } from "../../lib/viem.ts";
-import type { Allowlists } from "./allowlists.ts";
 import type { Address, Bytes32, Deployment } from "./deployment.ts";
+
+export type Allowlists = {
+  readonly composeHashes: readonly Bytes32[];
+  readonly allowAnyDevice: boolean;
+  readonly devices: readonly Bytes32[];
+  /** Whether the list of OS images is enforced. If no image is listed, any image may run. */
+  readonly restrictsOsImages: boolean;
+  readonly osImages: readonly Bytes32[];
+};
 
 /** Before revision 3 of the contract, the allowlists contain only the entries that were in the query. */
 export type Membership = Allowlists & {

@@ -6,9 +6,9 @@ import { parseMeasuredCompose } from "../release/measuredCompose.ts";
 import { findProductionImageName, productionImages } from "../release/osImages.ts";
 import { listManualHashes } from "../release/phalaFile.ts";
 import { findProviderForm } from "../release/providerFile.ts";
-import type { Allowlists } from "./allowlists.ts";
 import type { Bytes32, Deployment } from "./deployment.ts";
 import type { AppCompose } from "./files.ts";
+import type { Allowlists } from "./membership.ts";
 
 type Settings = {
   readonly deployment: Pick<Deployment, "osImages" | "devices" | "hosting">;

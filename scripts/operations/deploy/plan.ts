@@ -5,10 +5,7 @@
 
 import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
-import { factory } from "../../contracts/factory.ts";
-import type { GovernanceContract } from "../../contracts/governance.ts";
-import type { JobContract } from "../../contracts/jobBook.ts";
-import type { TimelockContract } from "../../contracts/plainTimelock.ts";
+import { factory, type NamedCreation } from "../../contracts/factory.ts";
 import { applyToAllowlists, findMembersAtRisk, type RunningMember } from "./allowlists.ts";
 import { encodeMembershipCreation } from "./creation.ts";
 import type { Address, Bytes32 } from "./deployment.ts";
@@ -60,7 +57,7 @@ export type ChainState = {
   /** The members that could be removed if the allowlists get shorter, or a KMS root is removed. */
   readonly runningMembers: readonly RunningMember[];
   /** The other wanted contracts that do not exist yet. */
-  readonly contractsMissing: readonly (JobContract | GovernanceContract | TimelockContract)[];
+  readonly contractsMissing: readonly NamedCreation[];
 };
 
 const functions = {

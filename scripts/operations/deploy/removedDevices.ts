@@ -7,9 +7,8 @@ import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { listPending } from "../verify/timelock/listPending.ts";
-import type { Allowlists } from "./allowlists.ts";
 import { type Bytes32, listDevices, readDeployment, writeDeployment } from "./deployment.ts";
-import type { Membership } from "./membership.ts";
+import type { Allowlists, Membership } from "./membership.ts";
 import type { DesiredState } from "./planTypes.ts";
 import { isUndeclared } from "./recoverySteps.ts";
 

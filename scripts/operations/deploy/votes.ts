@@ -1,6 +1,6 @@
 /** The governance that owns a deployment's contract, or will own it: its contracts, and the proposals that it needs. */
-import { computeTimelockAddress, governanceCreations } from "../../contracts/governance.ts";
 import { formatProposeCommand } from "../../contracts/proposal.ts";
+import { optional, type VoteContracts } from "../../optionalSystems.ts";
 import { formatFollowUpOptions } from "../governance/followUpOptions.ts";
 import type { Address, Deployment } from "./deployment.ts";
 import type { Membership } from "./membership.ts";
@@ -9,12 +9,6 @@ import type { SignerOptions } from "./signer.ts";
 
 type Governed = Pick<Deployment, "founder" | "contracts"> & { readonly contract: Address };
 
-export type VoteContracts = {
-  readonly governance: Address;
-  /** Owns the contracts that are governed. */
-  readonly timelock: Address;
-};
-
 /** @returns null if there is no governance and the owner decides alone */
 export function findVoteContracts({
   contract,
@@ -22,8 +16,7 @@ export function findVoteContracts({
   contracts,
 }: Governed): VoteContracts | null {
   if (founder === null) return null;
-  const governance = contracts.governance ?? governanceCreations(contract, founder)[1].address;
-  return { governance, timelock: computeTimelockAddress(governance) };
+  return optional.computeVoteContracts?.(contract, founder, contracts.governance) ?? null;
 }
 
 export type Voter = {

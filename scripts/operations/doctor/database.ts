@@ -2,15 +2,14 @@
 import { connect, MissingPasswordError } from "../../../node/src/services/mirror/connect.ts";
 import { schema } from "../../../node/src/services/mirror/layout.ts";
 import { describeError } from "../../lib/failure.ts";
-import { type Diagnosis, doubtful, failure, healthy, unjudged } from "./diagnosis.ts";
-
-export type DatabaseOptions = {
-  readonly timeoutMs: number;
-  /** Whether this machine is on the nodes' network. From elsewhere, the database may be unreachable by design. */
-  readonly isBesideNodes: boolean;
-  /** Whether the caller may be a holder, who does not have the owner's password. */
-  readonly mayLackPassword?: boolean;
-};
+import {
+  type DatabaseOptions,
+  type Diagnosis,
+  doubtful,
+  failure,
+  healthy,
+  unjudged,
+} from "./diagnosis.ts";
 
 const check = "database";
 const privilegesQuery = `SELECT

@@ -12,6 +12,14 @@ export type Diagnosis = {
   readonly isUnjudged?: true;
 };
 
+export type DatabaseOptions = {
+  readonly timeoutMs: number;
+  /** Whether this machine is on the nodes' network. From elsewhere, the database may be unreachable by design. */
+  readonly isBesideNodes: boolean;
+  /** Whether the caller may be a holder, who does not have the owner's password. */
+  readonly mayLackPassword?: boolean;
+};
+
 export const healthy = (check: string, found: string): Diagnosis => ({
   check,
   result: "well",

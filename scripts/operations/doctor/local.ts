@@ -11,6 +11,7 @@ import { isRunning } from "../../lib/identity.ts";
 import { readMemberNames } from "../../lib/memberNames.ts";
 import { shellWord } from "../../lib/shellWord.ts";
 import { createViemActions } from "../../lib/viem.ts";
+import { optional } from "../../optionalSystems.ts";
 import type { Address } from "../deploy/deployment.ts";
 import { estimateDailyCost, readPrices } from "../deploy/gas.ts";
 import { readMembership } from "../deploy/membership.ts";
@@ -24,7 +25,6 @@ import { catchAsFailure, type Diagnosis, failure, healthy } from "./diagnosis.ts
 import { checkEffects } from "./effects.ts";
 import { checkFiles } from "./files.ts";
 import { checkGrants } from "./grants.ts";
-import { checkEngine } from "./machine.ts";
 import { checkClientEndpoint, checkGas } from "./members.ts";
 import { checkPlainVariables } from "./plainVariables.ts";
 import { checkRecovery } from "./recovery.ts";
@@ -80,7 +80,7 @@ export async function checkLocalCluster(
     checkEffects(members, timeoutMs),
     checkPlainVariables(members, timeoutMs),
     checkStandby(members, timeoutMs),
-    dockerSocket === undefined ? [] : checkEngine(dockerSocket),
+    dockerSocket === undefined ? [] : (optional.checkEngine?.(dockerSocket) ?? []),
   ];
   return [checkProcesses(record, layout), ...(await Promise.all(checks)).flat()];
 }

@@ -1,6 +1,5 @@
-/** Checks what a node needs besides the chain: collateral for quotes, a CVM's guest agent, and a container engine. */
+/** Checks what a node needs besides the chain: collateral for quotes, and a CVM's guest agent. */
 import type { Config } from "../../../node/src/config/config.ts";
-import { findWorkloadHost } from "../../../node/src/services/deployments/member/findWorkloadHost.ts";
 import { probePccs } from "../../../node/src/tee/collateral/pccs.ts";
 import { createGuestAgent } from "../../../node/src/tee/own/agent.ts";
 import { get } from "../../clusterAccess/request.ts";
@@ -29,23 +28,6 @@ export async function checkPccs(
     return [healthy("PCCS", `${url} serves collateral`)];
   } catch (error) {
     return [doubtful("PCCS", `${url} serves no collateral: ${describeError(error)}`, remedy)];
-  }
-}
-
-/** Queries the engine as a node does before it runs deployments. Nothing is created. */
-export async function checkEngine(socket: string): Promise<readonly Diagnosis[]> {
-  const check = "container engine";
-  try {
-    const { capacity } = await findWorkloadHost(socket, {
-      endpoint: "http://127.0.0.1",
-      folder: "/",
-    });
-    return [
-      healthy(check, `${socket} offers ${capacity.cpu} processors and ${capacity.memoryMb} MB`),
-    ];
-  } catch (error) {
-    const remedy = "expected Docker at DOCKER_SOCKET, and a user who may open that socket";
-    return [failure(check, describeError(error), remedy)];
   }
 }
 

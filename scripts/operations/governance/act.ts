@@ -2,8 +2,8 @@
 
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { findChain, findContract } from "../../clusterAccess/find.ts";
-import { developmentAccount } from "../../contracts/deploymentBook.ts";
 import { findDevelopmentGovernance, readGovernanceAddresses } from "../../contracts/governance.ts";
+import { developmentAccount } from "../../contracts/outbox.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { formatDuration } from "../../lib/duration.ts";
 import { createViemActions } from "../../lib/viem.ts";

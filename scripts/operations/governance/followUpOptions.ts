@@ -1,15 +1,15 @@
 /** Formats the options of a suggested next command: which governance it concerns, and who signs. */
 import { withoutSecrets } from "../../../node/src/chain/endpoints/rpc.ts";
+import type { ClusterOptions } from "../../clusterAccess/options.ts";
 import { defaultDataDir } from "../../lib/arguments.ts";
 import { shellWord } from "../../lib/shellWord.ts";
 import type { SignerOptions } from "../deploy/signer.ts";
-import type { JobsOptions } from "../jobs/open.ts";
 
 type GovernanceOption = Partial<SignerOptions> & { readonly governance?: string };
 
 /** @returns the options to append after a command's own arguments; any API key in the endpoint's URL is left out */
 export function formatFollowUpOptions(
-  { rpc, dataDir, compose }: Pick<JobsOptions, "rpc" | "dataDir" | "compose">,
+  { rpc, dataDir, compose }: Pick<ClusterOptions, "rpc" | "dataDir" | "compose">,
   options: GovernanceOption,
 ): string {
   const { governance, account, keystore, ledger, trezor, unlocked } = options;

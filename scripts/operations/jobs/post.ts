@@ -9,8 +9,7 @@ import { z } from "zod";
 import { RefusedError } from "../../../node/client/index.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { readBytes } from "../../../node/src/lib/textFile.ts";
-import { computeCid } from "../../../node/src/services/content/cid.ts";
-import { fileBytesMax } from "../../../node/src/services/content/parts.ts";
+import { computeCid, fileBytesMax } from "../../../node/src/services/content/cid.ts";
 import {
   type Job,
   type Order,

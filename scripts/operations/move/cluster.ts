@@ -38,6 +38,18 @@ export type Source = {
   readonly startBlock: number;
 };
 
+export type Unsettled = {
+  /** Jobs whose rewards are still in a job book, by their ids in the cluster. */
+  readonly jobs: readonly string[];
+  readonly proposals: readonly string[];
+};
+
+export type Stakes = {
+  /** In the token's smallest unit. */
+  readonly staked: bigint;
+  readonly coolDownDays: number;
+};
+
 type Status = { readonly chain?: { readonly id: number | null; readonly contract: string | null } };
 
 const callMsMax = 30_000;

@@ -4,13 +4,12 @@
  */
 import * as Abi from "ox/Abi";
 import type { Address } from "viem";
-import { clusterStakingAbi } from "../../../node/src/chain/abi/governance.abi.ts";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
-import { readVersion } from "../../contracts/version.ts";
 import { createViemActions, nullIfLacking } from "../../lib/viem.ts";
-import { type Cluster, fetchSource, type Source } from "./cluster.ts";
+import { optional } from "../../optionalSystems.ts";
+import { type Cluster, fetchSource, type Source, type Stakes } from "./cluster.ts";
 
-export type Governance = {
+export type Governance = Stakes & {
   /**
    * Whether the new cluster takes over this governance. It does not if it follows another governance, or is on another
    * chain.
@@ -18,9 +17,6 @@ export type Governance = {
   readonly isKept: boolean;
   readonly timelock: string;
   readonly staking: string;
-  /** In the token's smallest unit. */
-  readonly staked: bigint;
-  readonly coolDownDays: number;
 };
 
 type Plan = {
@@ -30,7 +26,6 @@ type Plan = {
 };
 
 const sourceNames = ["clustertoken", "staking", "governor", "timelock", "clusterparams"];
-const secondsPerDay = 86_400;
 const timelockAbi = Abi.from(["function getMinDelay() view returns (uint256)"]);
 
 /** @param newCluster null if it cannot be read, because a restore is replacing its sources */
@@ -44,19 +39,15 @@ export async function planGovernance(
     newCluster === null ? new Map<string, Source>() : fetchGovernanceSources(newCluster),
   ]);
   const [staking, timelock] = [wanted.get("staking")?.address, wanted.get("timelock")?.address];
-  if (staking === undefined || timelock === undefined)
+  const checks = await optional.loadMoveChecks?.();
+  if (staking === undefined || timelock === undefined || checks === undefined)
     return { governance: null, missing: new Map() };
-  await readVersion(oldCluster.rpc, staking, "ClusterStaking");
-  const { readContract } = createViemActions(oldCluster.rpc);
-  const contract = { address: staking, abi: clusterStakingAbi };
-  const staked = await readContract({ ...contract, functionName: "totalStaked" });
-  const coolDown = await readContract({ ...contract, functionName: "COOL_DOWN_SECONDS" });
-  const coolDownDays = Number(coolDown) / secondsPerDay;
+  const stakes = await checks.readStakes(oldCluster.rpc, staking);
   const isKept =
     isSameChain &&
     [...present].every(([name, { address }]) => wanted.get(name)?.address === address);
   return {
-    governance: { isKept, timelock, staking, staked, coolDownDays },
+    governance: { isKept, timelock, staking, ...stakes },
     missing: new Map([...wanted].filter(([name]) => isKept && !present.has(name))),
   };
 }

@@ -3,18 +3,14 @@
  * reward if they stop before it is paid. A proposal that calls the old contracts would not reach the new ones.
  */
 import type { Address } from "viem";
+import { clusterStakingAbi } from "../../../node/src/chain/abi/governance.abi.ts";
 import { jobBookAbi } from "../../../node/src/chain/abi/jobBook.abi.ts";
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { isOpen, type Phase } from "../../../node/src/services/governance/phases.ts";
 import { findJobAddresses } from "../../contracts/jobBook.ts";
 import { readVersion } from "../../contracts/version.ts";
 import { createViemActions } from "../../lib/viem.ts";
-import { type Cluster, fetchSource } from "./cluster.ts";
-
-export type Unsettled = {
-  /** Jobs whose rewards are still in a job book, by their ids in the cluster. */
-  readonly jobs: readonly string[];
-  readonly proposals: readonly string[];
-};
+import { type Cluster, fetchSource, type Stakes, type Unsettled } from "./cluster.ts";
 
 type Proposal = {
   readonly id: string;
@@ -23,6 +19,7 @@ type Proposal = {
 };
 
 const concurrentCalls = 20n;
+const secondsPerDay = 86_400;
 
 export async function findUnsettled(oldCluster: Cluster): Promise<Unsettled> {
   const { jobBook } = await findJobAddresses(oldCluster.rpc, oldCluster.contract);
@@ -30,6 +27,15 @@ export async function findUnsettled(oldCluster: Cluster): Promise<Unsettled> {
   const jobs: string[] = [];
   for (const book of books) jobs.push(...(await unpaidJobs(oldCluster, book)));
   return { jobs, proposals: await openProposals(oldCluster, [oldCluster.contract, ...books]) };
+}
+
+export async function readStakes(rpc: Endpoint, staking: Address): Promise<Stakes> {
+  await readVersion(rpc, staking, "ClusterStaking");
+  const { readContract } = createViemActions(rpc);
+  const contract = { address: staking, abi: clusterStakingAbi };
+  const staked = await readContract({ ...contract, functionName: "totalStaked" });
+  const coolDown = await readContract({ ...contract, functionName: "COOL_DOWN_SECONDS" });
+  return { staked, coolDownDays: Number(coolDown) / secondsPerDay };
 }
 
 /** Asks the chain, because the members may not have seen the newest jobs yet. */

@@ -3,8 +3,8 @@
  * these rules. This file does no I/O.
  */
 import { shellWord } from "../../lib/shellWord.ts";
-import type { Allowlists } from "../deploy/allowlists.ts";
 import type { Bytes32, Deployment } from "../deploy/deployment.ts";
+import type { Allowlists } from "../deploy/membership.ts";
 import { findProductionImageName } from "../release/osImages.ts";
 import { chooseImage, hasAcceptedSharing, isCrowded } from "./placement.ts";
 import type { Machine } from "./provider.ts";

@@ -14,7 +14,7 @@ import {
   followDeploymentBook,
   followGovernance,
 } from "../../../scripts/commands/start/governance.ts";
-import { developmentAccount } from "../../../scripts/contracts/deploymentBook.ts";
+import { developmentAccount } from "../../../scripts/contracts/outbox.ts";
 import type { Cluster } from "../../../scripts/local/clusterType.ts";
 import type { AdaptNode } from "../../../scripts/local/context.ts";
 import { startCluster } from "../../../scripts/local/launch.ts";

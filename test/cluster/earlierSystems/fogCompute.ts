@@ -4,7 +4,7 @@ import * as Hex from "ox/Hex";
 import { expect } from "vitest";
 import { createClient } from "../../../node/client/index.ts";
 import type { counter } from "../../../node/src/services/counter/index.ts";
-import { developmentAccount } from "../../../scripts/contracts/deploymentBook.ts";
+import { developmentAccount } from "../../../scripts/contracts/outbox.ts";
 import {
   call,
   cluster,

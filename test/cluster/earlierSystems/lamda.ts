@@ -6,7 +6,7 @@ import { jobBookAbi } from "../../../node/src/chain/abi/jobBook.abi.ts";
 import { reputationBookAbi } from "../../../node/src/chain/abi/reputationBook.abi.ts";
 import { decodeResult } from "../../../node/src/lib/abiDecoding.ts";
 import { currentBuild } from "../../../scripts/contracts/builds/build.ts";
-import { developmentAccount } from "../../../scripts/contracts/deploymentBook.ts";
+import { developmentAccount } from "../../../scripts/contracts/outbox.ts";
 import { reputationBookCreation } from "../../../scripts/contracts/reputationBook.ts";
 import {
   call,

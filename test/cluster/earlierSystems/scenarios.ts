@@ -10,11 +10,9 @@ import { jobBookAbi } from "../../../node/src/chain/abi/jobBook.abi.ts";
 import { signerAddress } from "../../../node/src/services/signed.ts";
 import { sortedJson } from "../../../node/src/services/typedCall.ts";
 import { main as doctor } from "../../../scripts/commands/doctor/main.ts";
-import {
-  developmentAccount,
-  developmentBookCreation,
-} from "../../../scripts/contracts/deploymentBook.ts";
+import { developmentBookCreation } from "../../../scripts/contracts/deploymentBook.ts";
 import { computeJobAddresses } from "../../../scripts/contracts/jobBook.ts";
+import { developmentAccount } from "../../../scripts/contracts/outbox.ts";
 import { waitForReceipt } from "../../../scripts/lib/viem.ts";
 import { createAccount, fundOnDevelopmentChain } from "../../../scripts/operations/jobs/account.ts";
 import { fundJob } from "../../../scripts/operations/jobs/book.ts";

@@ -8,16 +8,14 @@ import {
   currentBuild,
   releasedBuilds,
 } from "../../../scripts/contracts/builds/build.ts";
-import {
-  deploymentBookCreation,
-  developmentAccount,
-} from "../../../scripts/contracts/deploymentBook.ts";
+import { deploymentBookCreation } from "../../../scripts/contracts/deploymentBook.ts";
 import { encodeCreation, factory } from "../../../scripts/contracts/factory.ts";
 import {
   governanceCreations,
   readGovernanceAddresses,
 } from "../../../scripts/contracts/governance.ts";
 import { jobContractCreations } from "../../../scripts/contracts/jobBook.ts";
+import { developmentAccount } from "../../../scripts/contracts/outbox.ts";
 import {
   findReputationBook,
   reputationBookCreation,

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { lagRetryDelaysMs } from "../../../node/src/chain/endpoints/retries.ts";
 import { type Endpoint, RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
 import { main as deploy } from "../../../scripts/commands/deploy/main.ts";
-import { developmentAccount } from "../../../scripts/contracts/deploymentBook.ts";
+import { developmentAccount } from "../../../scripts/contracts/outbox.ts";
 import { createRetryingEndpoint } from "../../../scripts/lib/patientEndpoint.ts";
 import { withReadYourWrites } from "../../../scripts/lib/readYourWrites.ts";
 import { recordPlaceholderRelease } from "../../../scripts/operations/deploy/rehearse.ts";

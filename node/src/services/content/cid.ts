@@ -5,6 +5,8 @@ import { z } from "../../framework/service.ts";
 /** A CID is also the file's name on disk, so the pattern must rule out path traversal. */
 export const cid = z.string().regex(/^baf[a-z2-7]{40,100}$/, "expected a CID of version 1: baf…");
 
+export const fileBytesMax = 64 * 1_048_576;
+
 /** Kubo's defaults. CIDs depend on them. */
 export const chunkSize = 262_144;
 export const maxChildrenPerNode = 174;

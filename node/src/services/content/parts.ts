@@ -5,9 +5,8 @@
  * digest.
  */
 import { createHash } from "node:crypto";
-import { computeCid } from "./cid.ts";
+import { computeCid, fileBytesMax } from "./cid.ts";
 
-export const fileBytesMax = 64 * 1_048_576;
 /** The size of a part, between members and to clients. */
 export const partBytes = 512 * 1_024;
 

@@ -10,13 +10,19 @@ import type { Job } from "../../../../node/src/services/jobs/schema.ts";
 import { pollUntil } from "../../../lib/wait.ts";
 import { type Market, openMarket } from "../../../operations/worker/market.ts";
 import type { NodeUnderTest } from "../../clusterUnderTest.ts";
-import { findOverdueJobs, type JobClaim, type JobHistory } from "../judge/jobHistory.ts";
+import type { JobEvidence } from "../judge/findings.ts";
+import {
+  findOverdueJobs,
+  type JobClaim,
+  type JobHistory,
+  toJobEvidence,
+} from "../judge/jobHistory.ts";
 import { readJobRecords } from "./jobRecords.ts";
 import type { StoreClientOptions } from "./storeClients.ts";
 
 export type JobClients = {
   /** Resolves once the clients have stopped and the cluster has processed all overdue jobs. */
-  settled(): Promise<JobHistory>;
+  settled(): Promise<JobEvidence>;
 };
 
 type Client = StoreClientOptions & {
@@ -68,7 +74,7 @@ export function startJobClients(
         books = await readJobRecords(recordHolders);
         return false;
       }, settleMs);
-      return { ...reported, books };
+      return toJobEvidence({ ...reported, books });
     },
   };
 }

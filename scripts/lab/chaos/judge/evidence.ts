@@ -7,8 +7,8 @@ import type { LogConflict, LogEntry, UnreadLog } from "../observe/logs.ts";
 import type { ProcessorSpan } from "../observe/processor.ts";
 import type { ChainHistory } from "./chainHistory.ts";
 import type { DeploymentHistory } from "./deploymentHistory.ts";
+import type { JobEvidence } from "./findings.ts";
 import type { FlagChange } from "./flagHistory.ts";
-import type { JobHistory } from "./jobHistory.ts";
 import type { Tenure } from "./lockHistory.ts";
 import type { LongRead } from "./longReads.ts";
 import type { ReadAfterPut } from "./ownWrites.ts";
@@ -20,7 +20,7 @@ export type Evidence = {
   readonly readsAfterPuts: readonly ReadAfterPut[];
   readonly tenures: readonly Tenure[];
   readonly flags: readonly FlagChange[];
-  readonly jobs: JobHistory;
+  readonly jobs: JobEvidence;
   /** null: members ran no containers. */
   readonly deployment: DeploymentHistory | null;
   /** null outside the production shape. */

@@ -16,3 +16,11 @@ export function mergeFindings(results: readonly Findings[]): Findings {
 export function onlyViolations(violations: readonly string[]): Findings {
   return { violations, unknown: [] };
 }
+
+export type Check = readonly [check: string, on: string, found: Findings];
+
+/** The checks of the job market, and the records for the report's files, by the files' names. */
+export type JobEvidence = {
+  readonly checks: readonly Check[];
+  readonly records: Readonly<Record<string, readonly object[]>>;
+};

@@ -3,7 +3,7 @@ import type { HistoryEntry, Job } from "../../../../node/src/services/jobs/schem
 import type { Totals } from "../../../../node/src/services/jobs/totals.ts";
 import type { Change, Worker } from "../../../../node/src/services/market/workers.ts";
 import type { Unobserved } from "../../clusterUnderTest.ts";
-import { type Findings, onlyViolations } from "./findings.ts";
+import { type Findings, type JobEvidence, onlyViolations } from "./findings.ts";
 import { findFlagViolations } from "./flagHistory.ts";
 
 /** An acknowledged claim, or a result that was accepted under a claim. Times are in nanoseconds since the run began. */
@@ -39,6 +39,30 @@ export type JobHistory = {
 };
 
 const finalStatuses: ReadonlySet<string> = new Set(["confirmed", "cancelled", "failed", "expired"]);
+
+export function toJobEvidence(jobs: JobHistory): JobEvidence {
+  const books = "unseen" in jobs.books ? null : jobs.books;
+  return {
+    checks: [
+      ["each job ends once, in its time", `${jobs.created.length} jobs`, checkJobEndings(jobs)],
+      [
+        "claims get higher fences",
+        `${jobs.claims.length} claims`,
+        onlyViolations(findFenceViolations(jobs)),
+      ],
+      [
+        "reputation and totals equal the history",
+        `${books?.history.size ?? 0} rows`,
+        checkJobTotals(jobs),
+      ],
+    ],
+    records: {
+      jobs: [...(books?.jobs.values() ?? [])],
+      jobHistory: [...(books?.history ?? [])].map(([id, row]) => ({ id, ...row })),
+      claims: jobs.claims,
+    },
+  };
+}
 
 /** Finds unfinished jobs whose deadline or lease has expired. */
 export function findOverdueJobs({ jobs, chainNow, nowMs }: JobRecords): readonly Job[] {

@@ -12,9 +12,8 @@ import {
 import { checkDeployment } from "./deploymentHistory.ts";
 import type { Evidence } from "./evidence.ts";
 import { checkStatesEqual } from "./finalStates.ts";
-import { type Findings, onlyViolations } from "./findings.ts";
+import { type Check, type Findings, onlyViolations } from "./findings.ts";
 import { findFlagViolations } from "./flagHistory.ts";
-import { checkJobEndings, checkJobTotals, findFenceViolations } from "./jobHistory.ts";
 import { findLockViolations } from "./lockHistory.ts";
 import {
   checkAcknowledgedWrites,
@@ -102,13 +101,7 @@ export function judge(evidence: Evidence): Judgement {
       `${evidence.flags.length} changes`,
       onlyViolations(findFlagViolations(evidence.flags)),
     ],
-    ["each job ends once, in its time", `${jobs.created.length} jobs`, checkJobEndings(jobs)],
-    [
-      "claims get higher fences",
-      `${jobs.claims.length} claims`,
-      onlyViolations(findFenceViolations(jobs)),
-    ],
-    ["reputation and totals equal the history", rowCount(evidence), checkJobTotals(jobs)],
+    ...jobs.checks,
     ...deploymentChecks(evidence),
     ...chainChecks(evidence),
     ["logs equal", `${entries.length} entries`, checkLogsEqual(evidence, replayed)],
@@ -130,10 +123,6 @@ export function judge(evidence: Evidence): Judgement {
     findings: collectFindings("violations"),
     unknown: collectFindings("unknown"),
   };
-}
-
-function rowCount({ jobs: { books } }: Evidence): string {
-  return `${"unseen" in books ? 0 : books.history.size} rows`;
 }
 
 function mandateCount({ mandates }: Evidence): string {
@@ -163,8 +152,6 @@ function chainChecks({ chain }: Evidence): readonly Check[] {
     ["anchored calls wait for their anchor", `${confirmedCount} calls`, checkAnchoredWrites(chain)],
   ];
 }
-
-type Check = readonly [check: string, on: string, found: Findings];
 
 function truncate(findings: readonly string[]): readonly string[] {
   const omittedCount = findings.length - findingsShownMax;

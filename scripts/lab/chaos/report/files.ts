@@ -11,7 +11,6 @@ export function writeReport(folder: string, report: Report): object {
   const { evidence, samples, lengthNs, judgement, seed, nodes, notes } = report;
   const { operations, store, longReads, readsAfterPuts, tenures, ...others } = evidence;
   const { jobs, entries, strikes, deployment, ...rest } = others;
-  const books = "unseen" in jobs.books ? null : jobs.books;
   const content = {
     verdict: decideVerdict(judgement),
     seed,
@@ -40,9 +39,7 @@ export function writeReport(folder: string, report: Report): object {
     longReads,
     readsAfterPuts,
     locks: tenures,
-    jobs: [...(books?.jobs.values() ?? [])],
-    jobHistory: [...(books?.history ?? [])].map(([id, row]) => ({ id, ...row })),
-    claims: jobs.claims,
+    ...jobs.records,
     deployment: deployment?.requests ?? [],
     log: entries,
   };

@@ -1,6 +1,6 @@
 /** Answers IPFS's `add`, with which VeriFrame's programs upload files. The files are stored in the cluster. */
 import { readBytes } from "../../../../node/src/http/message/body.ts";
-import { fileBytesMax } from "../../../../node/src/services/content/parts.ts";
+import { fileBytesMax } from "../../../../node/src/services/content/cid.ts";
 import type { Content } from "../../worker/content.ts";
 import { refuse } from "../fields.ts";
 

@@ -3,11 +3,7 @@ import * as Hex from "ox/Hex";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { createRpcEndpoint, type Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { type Build, releasedBuilds } from "../../../../scripts/contracts/builds/build.ts";
-import { findContracts } from "../../../../scripts/contracts/contracts.ts";
-import {
-  deploymentBookCreation,
-  developmentAccount,
-} from "../../../../scripts/contracts/deploymentBook.ts";
+import { deploymentBookCreation } from "../../../../scripts/contracts/deploymentBook.ts";
 import { type Creation, factory } from "../../../../scripts/contracts/factory.ts";
 import {
   computeTimelockAddress,
@@ -17,6 +13,8 @@ import {
   computeJobAddresses,
   jobContractCreations,
 } from "../../../../scripts/contracts/jobBook.ts";
+import { developmentAccount } from "../../../../scripts/contracts/outbox.ts";
+import { findContracts } from "../../../../scripts/lab/findContracts.ts";
 import {
   locateContracts,
   missingContracts,

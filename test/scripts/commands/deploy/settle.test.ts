@@ -6,7 +6,7 @@ import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { parseDeployOptions } from "../../../../scripts/commands/deploy/cli.ts";
 import { main } from "../../../../scripts/commands/deploy/main.ts";
 import { resolveOptions } from "../../../../scripts/commands/deploy/resolveOptions.ts";
-import { developmentAccount } from "../../../../scripts/contracts/deploymentBook.ts";
+import { developmentAccount } from "../../../../scripts/contracts/outbox.ts";
 import {
   type Address,
   type Deployment,

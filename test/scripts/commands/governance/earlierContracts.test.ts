@@ -12,14 +12,13 @@ import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { fetchBookVersion } from "../../../../node/src/services/jobs/bookVersion.ts";
 import { main } from "../../../../scripts/commands/governance/main.ts";
 import { releasedBuilds } from "../../../../scripts/contracts/builds/build.ts";
-import { developmentAccount } from "../../../../scripts/contracts/deploymentBook.ts";
 import { encodeCreation, factory } from "../../../../scripts/contracts/factory.ts";
 import {
   governanceCreations,
   pace,
   readGovernanceAddresses,
 } from "../../../../scripts/contracts/governance.ts";
-import { openOutbox } from "../../../../scripts/contracts/outbox.ts";
+import { developmentAccount, openOutbox } from "../../../../scripts/contracts/outbox.ts";
 import {
   isLegacyGovernance,
   readChainTime,

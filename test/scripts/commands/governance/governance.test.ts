@@ -9,7 +9,6 @@ import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { decodeResult } from "../../../../node/src/lib/abiDecoding.ts";
 import { ballotToSign } from "../../../../node/src/services/governance/ballot.ts";
 import { main } from "../../../../scripts/commands/governance/main.ts";
-import { developmentAccount } from "../../../../scripts/contracts/deploymentBook.ts";
 import { factory } from "../../../../scripts/contracts/factory.ts";
 import {
   type GovernanceAddresses,
@@ -17,7 +16,7 @@ import {
   pace,
   readGovernanceAddresses,
 } from "../../../../scripts/contracts/governance.ts";
-import { openOutbox } from "../../../../scripts/contracts/outbox.ts";
+import { developmentAccount, openOutbox } from "../../../../scripts/contracts/outbox.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { deployMembership } from "../../../support/membership.ts";

@@ -1,11 +1,11 @@
 /** The effects on running members of a change to the contract's lists. */
 import { expect, test } from "vitest";
 import {
-  type Allowlists,
   findMembersAtRisk,
   findMissingEntries,
   type Measurements,
 } from "../../../../scripts/operations/deploy/allowlists.ts";
+import type { Allowlists } from "../../../../scripts/operations/deploy/membership.ts";
 
 const makeHash = (digits: string) => `0x${digits.repeat(32)}` as const;
 const run: Measurements = {

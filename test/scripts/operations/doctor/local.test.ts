@@ -1,10 +1,8 @@
 /** What `doctor` checks without a deployment. test/cluster runs it against a running cluster. */
-import { join } from "node:path";
 import { expect, test } from "vitest";
 import { main } from "../../../../scripts/commands/doctor/main.ts";
 import { identifyProcess } from "../../../../scripts/lib/identity.ts";
 import { checkProcesses } from "../../../../scripts/operations/doctor/local.ts";
-import { checkEngine } from "../../../../scripts/operations/doctor/machine.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 
 test("a folder without a cluster fails the check, with the command that starts one", async () => {
@@ -28,11 +26,4 @@ test("processes that are missing from cluster.json are reported as ended", () =>
     result: "ill",
     found: "exited: simulator, node2",
   });
-});
-
-test("a Docker socket without an engine fails the check, and the error gives its path", async () => {
-  const socket = join(temporaryFolder(), "docker.sock");
-  expect(await checkEngine(socket)).toMatchObject([
-    { check: "container engine", result: "ill", found: expect.stringContaining(socket) },
-  ]);
 });

@@ -1,7 +1,6 @@
 /** A small run, written by hand: the evidence from a correct cluster, which tests then modify. */
 import type { Operation } from "../../../../../scripts/lab/chaos/history.ts";
 import type { Evidence } from "../../../../../scripts/lab/chaos/judge/evidence.ts";
-import type { JobRecords } from "../../../../../scripts/lab/chaos/judge/jobHistory.ts";
 import type { FaultRecord } from "../../../../../scripts/lab/chaos/nemesis.ts";
 import type { LogEntry } from "../../../../../scripts/lab/chaos/observe/logs.ts";
 
@@ -65,16 +64,6 @@ export function faultRecord(overrides: Partial<FaultRecord>): FaultRecord {
 const checkpoint = { index: 4, logRoot: "0x11", stateHash: "0x22" };
 const final = { appliedIndex: 6, value: 35, checkpoint };
 
-export const emptyJobRecords: JobRecords = {
-  chainNow: 0,
-  nowMs: 0,
-  totals: null,
-  jobs: new Map(),
-  history: new Map(),
-  workers: new Map(),
-  changes: new Map(),
-};
-
 /** Increments by 2, by 3 (as entry 4, and again as entry 5 after a retry) and by 30, with reads between them. */
 export const validEvidence: Evidence = {
   operations: [
@@ -102,7 +91,7 @@ export const validEvidence: Evidence = {
   flags: [],
   deployment: null,
   chain: null,
-  jobs: { created: [], claims: [], submissions: [], endings: [], books: emptyJobRecords },
+  jobs: { checks: [], records: {} },
   strikes: [],
   entries: [
     entry(1, { kind: "term-start" }),

@@ -9,8 +9,18 @@ import {
   type JobClaim,
   type JobHistory,
   type JobRecords,
+  toJobEvidence,
 } from "../../../../../scripts/lab/chaos/judge/jobHistory.ts";
-import { emptyJobRecords } from "./history.ts";
+
+const emptyJobRecords: JobRecords = {
+  chainNow: 0,
+  nowMs: 0,
+  totals: null,
+  jobs: new Map(),
+  history: new Map(),
+  workers: new Map(),
+  changes: new Map(),
+};
 
 const [creator, worker] = ["0xc1", "0xa1"];
 const claim = (fence: number, invoked: number, job = "j1"): JobClaim => {
@@ -123,4 +133,21 @@ test("reputation, completed jobs and totals must match the histories", () => {
     "the total for confirmed is undefined, but the history has 1",
     "the total for open is undefined, but the history has 1",
   ]);
+});
+
+test("the evidence of a run has the market's three checks, and the records for its files", () => {
+  const claims = [claim(2, 0), claim(1, 5)];
+  const evidence = toJobEvidence({
+    created: [],
+    claims,
+    submissions: [],
+    endings: [],
+    books: records,
+  });
+  expect(evidence.checks.map(([, , { violations }]) => violations.length > 0)).toEqual([
+    false,
+    true,
+    false,
+  ]);
+  expect(evidence.records).toMatchObject({ jobs: [...records.jobs.values()], claims });
 });

@@ -17,7 +17,7 @@ const listFindings = (evidence: Evidence) =>
 test("a linearizable run passes every check", () => {
   const { checks, findings, unknown } = judge(validEvidence);
   expect([...findings, ...unknown]).toEqual([]);
-  expect(checks).toHaveLength(22);
+  expect(checks).toHaveLength(19);
 });
 
 test("an acknowledged write that is in no log is reported as lost", () => {
