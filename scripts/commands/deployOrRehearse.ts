@@ -1,6 +1,6 @@
 /** Hands `deploy` to the program that deploys a cluster, or to its rehearsal. Neither imports the other. */
 import { type Result, UsageError } from "../lib/command.ts";
-import type { DeployOptions } from "../operations/deploy/options.ts";
+import type { ParsedDeployOptions } from "../operations/deploy/options.ts";
 import type { Recorder } from "../operations/report/recorder.ts";
 import { parseDeployOptions } from "./deploy/cli.ts";
 import { requireNoProviderOptions } from "./deploy/providerOptions.ts";
@@ -17,7 +17,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   return withoutAbsentServices(options, (rest) => withFailureReport(rest, deployCluster));
 }
 
-async function deployCluster(options: DeployOptions, recorder: Recorder): Promise<Result> {
+async function deployCluster(options: ParsedDeployOptions, recorder: Recorder): Promise<Result> {
   if (options.phala === true || options.vmm !== undefined) {
     const { provision } = await import("./deploy/provision.ts");
     if (options.rehearse)

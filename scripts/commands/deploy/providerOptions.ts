@@ -3,7 +3,7 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { collectVmmUrls, listOf } from "../../lib/arguments.ts";
 import { UsageError } from "../../lib/command.ts";
 import type { Deployment } from "../../operations/deploy/deployment.ts";
-import type { DeployOptions } from "../../operations/deploy/options.ts";
+import type { DeployOptions, ParsedDeployOptions } from "../../operations/deploy/options.ts";
 
 export function withProviderOptions(deploy: Command): Command {
   return deploy
@@ -78,7 +78,7 @@ export function requireNoProviderOptions({
   root,
   keep,
   unset,
-}: DeployOptions): void {
+}: ParsedDeployOptions): void {
   const options = {
     [full === false ? "--no-full" : "--full"]: full,
     "--share-machines": shareMachines,

@@ -8,7 +8,7 @@ import { describeError } from "../../lib/failure.ts";
 import { printError, printLine } from "../../lib/terminal.ts";
 import { confirm } from "../../operations/deploy/confirm.ts";
 import { withFolderLock } from "../../operations/deploy/folderLock.ts";
-import type { DeployOptions } from "../../operations/deploy/options.ts";
+import type { ProvisionOptions } from "../../operations/deploy/options.ts";
 import { withTimelockWait, withVoteWait } from "../../operations/deploy/timelockWait.ts";
 import { describeRetired } from "../../operations/provision/kmsPin.ts";
 import { LossError } from "../../operations/provision/lostMembers.ts";
@@ -42,7 +42,7 @@ import { InterruptedRunError } from "./sendPlan.ts";
 
 /** @param environment holds the provider's credentials, and the members' secrets */
 export function provision(
-  options: DeployOptions,
+  options: ProvisionOptions,
   environment = process.env,
   recorder?: Recorder,
 ): Promise<Result> {

@@ -6,7 +6,7 @@ import { createViemActions } from "../../lib/viem.ts";
 import { chooseDeployment } from "../../operations/deploy/chooseDeployment.ts";
 import { type Deployment, fileNames } from "../../operations/deploy/deployment.ts";
 import { readPrices } from "../../operations/deploy/gas.ts";
-import type { DeployOptions } from "../../operations/deploy/options.ts";
+import type { ProvisionOptions } from "../../operations/deploy/options.ts";
 import { readStartingDeployment } from "../../operations/deploy/recoveryFolder.ts";
 import { openSigner } from "../../operations/deploy/signer.ts";
 import { requireNoHolder } from "../../operations/holder/accounts.ts";
@@ -27,7 +27,7 @@ export type Draft = Awaited<ReturnType<typeof draftPlan>>;
 const unknownGateway = "gateway.invalid";
 
 /** Chooses the members, their machines and the contract's address, on which the provider's offers depend. */
-export async function draftPlan(run: Run, { attempt }: Mismatches) {
+export async function draftPlan(run: Run<ProvisionOptions>, { attempt }: Mismatches) {
   const { rpc, options: given, environment, recorder, recovery } = run;
   const { dir } = given;
   const previous = await readStartingDeployment(dir, recovery);
@@ -95,7 +95,7 @@ export async function draftPlan(run: Run, { attempt }: Mismatches) {
 
 async function addDefaults(
   rpc: Endpoint,
-  given: DeployOptions,
+  given: ProvisionOptions,
   previous: Deployment | null,
   chainId: number,
 ) {

@@ -9,6 +9,7 @@ import {
 } from "../../operations/deploy/deployment.ts";
 import { listSeats } from "../../operations/deploy/invitations.ts";
 import { readAllowlists, readMembership } from "../../operations/deploy/membership.ts";
+import type { ProvisionOptions } from "../../operations/deploy/options.ts";
 import { findRemovedDevices } from "../../operations/deploy/removedDevices.ts";
 import { findDeadMachines } from "../../operations/provision/lostMembers.ts";
 import {
@@ -23,7 +24,7 @@ import type { Run } from "./run.ts";
 type Stock = Pick<PlacementRequest, "machines" | "placed"> & { readonly cvms: readonly Cvm[] };
 
 export async function buildPlacementRequest(
-  run: Run,
+  run: Run<ProvisionOptions>,
   draft: Deployment,
   { machines, placed, cvms }: Stock,
 ): Promise<PlacementRequest> {

@@ -11,6 +11,7 @@ import {
 } from "../../operations/deploy/deployment.ts";
 import { buildAppCompose, buildSentFile } from "../../operations/deploy/files.ts";
 import { kmsReader } from "../../operations/deploy/kms.ts";
+import type { ProvisionOptions } from "../../operations/deploy/options.ts";
 import { fetchAttestation, readAllowedIssuers } from "../../operations/deploy/running.ts";
 import type { Defaults } from "../../operations/provision/defaults.ts";
 import { chooseImageChange } from "../../operations/provision/imageChanges.ts";
@@ -41,7 +42,7 @@ import type { Run } from "./run.ts";
 import { findWayBack } from "./wayBack.ts";
 
 export type ProvisionPlan = {
-  readonly run: Run;
+  readonly run: Run<ProvisionOptions>;
   readonly choices: Choices;
   readonly deployment: ResolvedOptions["deployment"];
   /** What the folder recorded before this run. */
@@ -84,7 +85,10 @@ export type ProvisionPlan = {
 export type EarlyAdmission = Pick<ProvisionPlan, "rollout" | "placements" | "newcomers">;
 
 /** @param mismatches gets every fault that further checks do not depend on. Unless it stays empty, the plan is not usable. */
-export async function planProvision(run: Run, mismatches: Mismatches): Promise<ProvisionPlan> {
+export async function planProvision(
+  run: Run<ProvisionOptions>,
+  mismatches: Mismatches,
+): Promise<ProvisionPlan> {
   const { rpc, options: given } = run;
   const draft = await draftPlan(run, mismatches);
   const { previous, source, placed, deployment } = draft;

@@ -17,7 +17,7 @@ import { createViemActions } from "../../lib/viem.ts";
 import { withSource } from "../../operations/backup/openSource.ts";
 import { type Deployment, fileNames, readDeployment } from "../../operations/deploy/deployment.ts";
 import { chooseInvitations, updateInvitations } from "../../operations/deploy/invitations.ts";
-import type { DeployOptions } from "../../operations/deploy/options.ts";
+import type { DeployOptions, RecoveryOptions } from "../../operations/deploy/options.ts";
 import type { DesiredState } from "../../operations/deploy/planTypes.ts";
 import { formatWayBack, replaceMembers } from "../../operations/deploy/recoveryFolder.ts";
 import { findRecoveryStage } from "../../operations/deploy/recoveryStage.ts";
@@ -45,7 +45,7 @@ const namedTokensMax = 64;
 
 /** The caller holds the lock of the folder. The backup stays open while `deploy` runs. */
 export async function withRecovery(
-  run: Run,
+  run: Run<RecoveryOptions>,
   deploy: (run: Run) => Promise<Result>,
 ): Promise<Result> {
   const { rpc, options } = run;

@@ -7,9 +7,9 @@ import type { DeployOptions } from "../../operations/deploy/options.ts";
 import type { RecoveryRun } from "../../operations/deploy/recoveryFolder.ts";
 import type { Recorder } from "../../operations/report/recorder.ts";
 
-export type Run = {
+export type Run<Options = DeployOptions> = {
   /** As the user gave them, with the secrets apart from the values. No phase changes them. */
-  readonly options: DeployOptions;
+  readonly options: Options;
   readonly rpc: Endpoint;
   /** Holds the provider's credentials, and the members' secrets. */
   readonly environment: NodeJS.ProcessEnv;

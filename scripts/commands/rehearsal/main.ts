@@ -19,7 +19,7 @@ import {
 } from "../../local/rehearsal/options.ts";
 import { createProcesses } from "../../local/rehearsal/processes.ts";
 import { checkValues, defaultMemberCount } from "../../operations/deploy/chooseDeployment.ts";
-import type { DeployOptions } from "../../operations/deploy/options.ts";
+import type { RehearsalOptions } from "../../operations/deploy/options.ts";
 import {
   type Deploy,
   onRehearsalChain,
@@ -29,7 +29,7 @@ import {
 import { followGuide } from "./guide.ts";
 import { abortOnStopRequest } from "./stopRequest.ts";
 
-export async function rehearse(options: DeployOptions, deploy: Deploy): Promise<Result> {
+export async function rehearse(options: RehearsalOptions, deploy: Deploy): Promise<Result> {
   const obstacle = findOptionWithoutMachines(options);
   if (obstacle !== null) {
     printLine(`With ${obstacle}, the rehearsal starts no machines.`);
@@ -42,13 +42,13 @@ export async function rehearse(options: DeployOptions, deploy: Deploy): Promise<
     printLine(`The simulated machines do not use your ${unusable.join(", ")}.`);
   }
   const signal = abortOnStopRequest();
-  const run = (prepared: DeployOptions) => runMachines(prepared, deploy, signal);
+  const run = (prepared: RehearsalOptions) => runMachines(prepared, deploy, signal);
   return await onRehearsalChain(options, run, [...options.osImage, osImageHash]);
 }
 
 /** Leaves no process and no disk behind, however the rehearsal ends. */
 async function runMachines(
-  prepared: DeployOptions,
+  prepared: RehearsalOptions,
   deploy: Deploy,
   signal: AbortSignal,
 ): Promise<Result> {

@@ -22,7 +22,7 @@ import {
 import { openReplay, type Replay } from "../../local/rehearsal/replay.ts";
 import { checkValues, defaultMemberCount } from "../../operations/deploy/chooseDeployment.ts";
 import { readDeployment } from "../../operations/deploy/deployment.ts";
-import type { DeployOptions } from "../../operations/deploy/options.ts";
+import type { ProviderRehearsalOptions } from "../../operations/deploy/options.ts";
 import { formatCurlCommands, type UrlTrial } from "../../operations/deploy/publicUrls.ts";
 import {
   choosePlaceholderVersion,
@@ -48,7 +48,7 @@ import { abortOnStopRequest } from "./stopRequest.ts";
 import { closeWorkspace, createWorkspace } from "./workspace.ts";
 
 type Provision = (
-  options: DeployOptions,
+  options: ProviderRehearsalOptions,
   environment: NodeJS.ProcessEnv,
   recorder: Recorder,
 ) => Promise<Result>;
@@ -61,7 +61,7 @@ const hostCountMin = 8;
 const fundWei = 10n ** 17n;
 
 export async function rehearseProvider(
-  options: DeployOptions,
+  options: ProviderRehearsalOptions,
   provision: Provision,
   recorder: Recorder,
 ): Promise<Result> {
@@ -97,7 +97,7 @@ export async function rehearseProvider(
 }
 
 async function runRehearsal(
-  options: DeployOptions,
+  options: ProviderRehearsalOptions,
   replay: Replay | null,
   provision: Provision,
   recorder: Recorder,
@@ -165,14 +165,14 @@ async function runRehearsal(
 }
 
 /** The hosts beyond those of `--vmm` are for other holders, and for replacements. */
-function countHosts({ vmm }: DeployOptions): number {
+function countHosts({ vmm }: ProviderRehearsalOptions): number {
   return vmm === undefined ? 0 : Math.max(vmm.length, hostCountMin);
 }
 
 function withRecordedOptions(
-  given: DeployOptions,
+  given: ProviderRehearsalOptions,
   { options, recordedError }: Replay,
-): DeployOptions {
+): ProviderRehearsalOptions {
   printLine(`The recorded run ended with: ${recordedError.replaceAll("\n", "\n  ")}\n`);
   const values = { ...given.values, ...options.values };
   return { ...given, ...options, values, dryRun: given.dryRun || options.dryRun };
@@ -185,9 +185,9 @@ async function requireUnused(logDir: string): Promise<void> {
 }
 
 async function adaptOptions(
-  options: DeployOptions,
+  options: ProviderRehearsalOptions,
   providers: SimulatedProviders,
-): Promise<DeployOptions> {
+): Promise<ProviderRehearsalOptions> {
   const { rpc, kms, operator, root, vmmUrls, values } = providers;
   const isUnusable = (name: string) =>
     unusableValues.includes(name) && !usableValues.includes(name);
@@ -231,7 +231,10 @@ async function adaptOptions(
   };
 }
 
-function findPage({ values: { SERVICES = "", SITES }, replay }: DeployOptions): string | null {
+function findPage({
+  values: { SERVICES = "", SITES },
+  replay,
+}: ProviderRehearsalOptions): string | null {
   const project = findServiceProject();
   if (replay !== undefined || SITES === "") return null;
   return findPageFolder(project === null ? SERVICES : join(project.folder, serviceFile));
@@ -243,7 +246,7 @@ async function choosePublicRoutes({
   release,
   values,
   replay,
-}: DeployOptions): Promise<ClusterValues> {
+}: ProviderRehearsalOptions): Promise<ClusterValues> {
   const named = (await readReleases(record)).findLast(
     ({ version }) =>
       release === undefined || toPackageVersion(version) === toPackageVersion(release),
@@ -259,7 +262,9 @@ async function choosePublicRoutes({
  * The rehearsal has a record of its own, so that made-up releases can stand beside the user's. Unless a release is
  * named, a service is rehearsed as its files are now.
  */
-async function copyReleases(options: DeployOptions): Promise<Partial<DeployOptions>> {
+async function copyReleases(
+  options: ProviderRehearsalOptions,
+): Promise<Partial<ProviderRehearsalOptions>> {
   const { dir, record, release } = options;
   const releases = await readReleases(record);
   for (const { template } of releases)
@@ -275,14 +280,17 @@ async function copyReleases(options: DeployOptions): Promise<Partial<DeployOptio
     : await makeUpRelease(options, release ?? choosePlaceholderVersion());
 }
 
-async function makeUpRelease({ dir, full }: Pick<DeployOptions, "dir" | "full">, version: string) {
+async function makeUpRelease(
+  { dir, full }: Pick<ProviderRehearsalOptions, "dir" | "full">,
+  version: string,
+) {
   const release = full === true ? toPackageVersion(version) : toCoreVersion(version);
   return { release, record: await recordPlaceholderRelease(dir, release) };
 }
 
 /** Prepares the rehearsal for the commands of the guides. @returns how to use it */
 async function keepRehearsal(
-  options: DeployOptions,
+  options: ProviderRehearsalOptions,
   providers: SimulatedProviders,
   { document }: Result,
 ): Promise<string> {

@@ -4,7 +4,7 @@ import { isLoopback } from "../../../node/src/config/rpcUrls.ts";
 import { hashPassword } from "../../../node/src/http/etcd/passwords.ts";
 import { host, nodeCountMax } from "../../clusterAccess/ports.ts";
 import { UsageError } from "../../lib/command.ts";
-import type { DeployOptions } from "../../operations/deploy/options.ts";
+import type { RehearsalOptions } from "../../operations/deploy/options.ts";
 import { getDeviceId, osImageHash } from "./kms.ts";
 
 export const unusableValues = [
@@ -19,7 +19,7 @@ export const unusableValues = [
 ];
 
 /** Returns the option that keeps a rehearsal from starting machines, or null if it can start them. */
-export function findOptionWithoutMachines(options: DeployOptions): string | null {
+export function findOptionWithoutMachines(options: RehearsalOptions): string | null {
   const obstacles = {
     "--no-machines": !options.machines,
     "--dry-run": options.dryRun,
@@ -32,7 +32,7 @@ export function findOptionWithoutMachines(options: DeployOptions): string | null
 }
 
 /** The names of the user's values that `adaptOptions` replaces or leaves out. */
-export function listUnusableValues({ values }: DeployOptions): readonly string[] {
+export function listUnusableValues({ values }: RehearsalOptions): readonly string[] {
   return unusableValues.filter((name) => name in values);
 }
 
@@ -43,9 +43,9 @@ type Surroundings = {
 };
 
 export async function adaptOptions(
-  options: DeployOptions,
+  options: RehearsalOptions,
   { names, pccsPort, rootPassword }: Surroundings,
-): Promise<DeployOptions> {
+): Promise<RehearsalOptions> {
   const { rpc, values, anyDevice, device, osImage } = options;
   // `verify` and `connect` do not rely on a single remote endpoint.
   if (!isLoopback(rpc))

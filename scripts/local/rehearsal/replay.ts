@@ -9,7 +9,7 @@ import { verifyEnvEncryptPublicKeyLegacy } from "@phala/dstack-sdk/verify-env-en
 import { UsageError } from "../../lib/command.ts";
 import type { Bytes32 } from "../../operations/deploy/deployment.ts";
 import { rootKeyToAddress } from "../../operations/deploy/kms.ts";
-import type { DeployOptions } from "../../operations/deploy/options.ts";
+import type { ProvisionOptions } from "../../operations/deploy/options.ts";
 import { nameCvm, toLowerHex } from "../../operations/provision/provider.ts";
 import { computeComposeHash } from "../../operations/release/composeHash.ts";
 import { toProviderFile } from "../../operations/release/providerFile.ts";
@@ -23,7 +23,7 @@ export type Replay = {
   readonly recordedError: string;
   /** The choices of the recorded run on which its requests depend. A report may come from anyone, so there are no others. */
   readonly options: Pick<
-    DeployOptions,
+    ProvisionOptions,
     "dryRun" | "members" | "shareMachines" | "osImage" | "values"
   >;
   /** @returns a promise that rejects once the run asks for more than the report has */

@@ -1,10 +1,11 @@
-/** The options of `deploy`, as on its command line. */
+/** The options of the programs behind `deploy`, as on its command line. */
 
 import type { ClusterValues } from "../release/appCompose.ts";
 import type { Address, Bytes32, Invitation } from "./deployment.ts";
 import type { SignerOptions } from "./signer.ts";
 import type { MemberIdentifiers } from "./wallets.ts";
 
+/** For a deployment by hand. The other programs build on it. */
 export type DeployOptions = SignerOptions & {
   readonly values: ClusterValues;
   /** The members' variables that `moveSecrets` has taken out of the values. */
@@ -18,10 +19,6 @@ export type DeployOptions = SignerOptions & {
   readonly yes: boolean;
   /** Try everything on a development chain. */
   readonly rehearse: boolean;
-  /** Whether a rehearsal also starts simulated machines. */
-  readonly machines: boolean;
-  /** How many machines the simulated Phala Cloud has. */
-  readonly cloudMachines?: number;
   readonly prune: boolean;
   /** Whether to wait until changes are final. By default, it waits on chains where Phala Cloud has a KMS. */
   readonly wait?: boolean;
@@ -67,22 +64,46 @@ export type DeployOptions = SignerOptions & {
   readonly phala?: boolean;
   /** The VMMs of the hosts on which to run the CVMs. */
   readonly vmm?: readonly string[];
-  /** With a provider: whether `release` means the full image; absent: as before, or else the core. */
-  readonly full?: boolean;
-  /** With a provider: whether the loss of one machine may stop the cluster. */
-  readonly shareMachines?: boolean;
-  /** With a provider: the variables of the members' files to clear. */
-  readonly unset?: readonly string[];
-  /** With a provider: the root certificate of the members' quotes, as for `verify`. */
-  readonly root?: string;
-  /** Whether a rehearsal with a provider keeps running until it is stopped. */
-  readonly keep?: boolean;
-  /** A report whose replies take the place of the simulated Phala Cloud. */
-  readonly replay?: string;
   /** The backup from which to recover the cluster. */
   readonly recover?: string;
+};
+
+/** For `--recover`. */
+export type RecoveryOptions = DeployOptions & {
   /** The file with the backup's key. */
   readonly identity?: string;
   /** Confirms a recovery that might be a mistake, such as a second one from the same backup. */
   readonly recoveryNumber?: number;
 };
+
+/** For `--phala` and `--vmm`. */
+export type ProvisionOptions = DeployOptions & {
+  /** Whether `release` means the full image; absent: as before, or else the core. */
+  readonly full?: boolean;
+  /** Whether the loss of one machine may stop the cluster. */
+  readonly shareMachines?: boolean;
+  /** The variables of the members' files to clear. */
+  readonly unset?: readonly string[];
+  /** The root certificate of the members' quotes, as for `verify`. */
+  readonly root?: string;
+};
+
+/** For `--rehearse`. */
+export type RehearsalOptions = DeployOptions & {
+  /** Whether a rehearsal also starts simulated machines. */
+  readonly machines?: boolean;
+};
+
+/** For `--rehearse` with `--phala` or `--vmm`. */
+export type ProviderRehearsalOptions = ProvisionOptions &
+  RehearsalOptions & {
+    /** How many machines the simulated Phala Cloud has. */
+    readonly cloudMachines?: number;
+    /** Whether it keeps running until it is stopped. */
+    readonly keep?: boolean;
+    /** A report whose replies take the place of the simulated Phala Cloud. */
+    readonly replay?: string;
+  };
+
+/** Everything that the command line accepts, before a program is chosen. */
+export type ParsedDeployOptions = RecoveryOptions & ProviderRehearsalOptions;

@@ -11,7 +11,7 @@ import { findPasswordProblem, withoutBlankLines } from "../../lib/rootPassword.t
 import { type Deployment, fileNames } from "../deploy/deployment.ts";
 import { ignoreSecrets } from "../deploy/files.ts";
 import { estimateDailyCost, type Prices } from "../deploy/gas.ts";
-import type { DeployOptions } from "../deploy/options.ts";
+import type { ProvisionOptions } from "../deploy/options.ts";
 import type { ClusterValues } from "../release/appCompose.ts";
 import { formatReleaseCommand } from "../release/project.ts";
 import { isCoreVersion, readReleases, toCoreVersion } from "../release/records.ts";
@@ -36,7 +36,7 @@ const memoryLimit = "3584MiB";
  * @throws UsageError if it is not recorded
  */
 export async function chooseRelease(
-  { record, release, full }: Pick<DeployOptions, "record" | "release" | "full">,
+  { record, release, full }: Pick<ProvisionOptions, "record" | "release" | "full">,
   previous: Pick<Deployment, "release"> | null,
 ): Promise<string> {
   if (full === true && release !== undefined && isCoreVersion(release)) {
