@@ -91,7 +91,7 @@ test.each([
 ])("deploy changes no root and names the way out if a member's root %s", (_, kmsRoots) => {
   expect(plan({ kmsRoots }, [member(first)])).toEqual({
     calls: [],
-    problems: [expect.stringMatching(/root of node1.*removed too early/)],
+    problems: [expect.stringMatching(/root of node1.*#if-the-old-root-was-removed-too-early/)],
     later: "",
   });
 });
