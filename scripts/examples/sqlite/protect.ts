@@ -33,12 +33,6 @@ export type ProtectOptions = {
 /** The app must exit. Its transactions that were waiting may or may not have taken effect. */
 export class StaleFileError extends Error {
   override readonly name = "StaleFileError";
-
-  constructor(token: string) {
-    super(
-      `this is not the newest file (its token is ${token}): it is old or empty, or a clone has taken over. Start the app with the newest file.`,
-    );
-  }
 }
 
 type Tokens = { readonly previous: string; readonly current: string };
@@ -52,6 +46,8 @@ const noToken = "none";
 const retryMs = 100;
 const endedEarly =
   "transact: the work went on after its transaction had ended, so its later writes stay: expected it to throw SQLite's error, and to run no COMMIT or ROLLBACK";
+const changedByOthers =
+  "another instance of the app has written to this file, or the file was replaced. Only one instance can run at a time: stop the other before you start this one.";
 const notSynchronous =
   "transact: expected a synchronous function that returns plain data, because later work would be unprotected";
 
@@ -67,7 +63,7 @@ export async function protect(database: DatabaseSync, options: ProtectOptions): 
 
   async function confirm({ previous, current }: Tokens): Promise<void> {
     const found = await swap(key, previous === key ? null : previous, current);
-    if (found !== current) throw new StaleFileError(current);
+    if (found !== current) throw new StaleFileError(explainLostSwap(database, current));
     confirmed = current;
   }
 
@@ -123,7 +119,21 @@ function prepareFile(database: DatabaseSync): Tokens {
     PRAGMA synchronous = EXTRA;
     CREATE TABLE IF NOT EXISTS rollback_tokens AS SELECT '${noToken}' AS previous, '${noToken}' AS current;
   `);
+  return readTokens(database);
+}
+
+function readTokens(database: DatabaseSync): Tokens {
   return database.prepare("SELECT previous, current FROM rollback_tokens").get() as Tokens;
+}
+
+function explainLostSwap(database: DatabaseSync, token: string): string {
+  try {
+    if (readTokens(database).current !== token) return changedByOthers;
+  } catch {
+    // The other instance holds the file's lock.
+    return changedByOthers;
+  }
+  return `this is not the newest file (its token is ${token}): it is old or empty, or a clone has taken over. Start the app with the newest file.`;
 }
 
 /** An error is held like a result, because it also reveals what the file contains. */
@@ -147,8 +157,7 @@ function runTransaction<Result>(
     const { changes } = database
       .prepare("UPDATE rollback_tokens SET previous = ?, current = ? WHERE current = ?")
       .run(next.previous, next.current, expected);
-    // The file was replaced, or another process uses it.
-    if (changes !== 1) throw new StaleFileError(expected);
+    if (changes !== 1) throw new StaleFileError(changedByOthers);
     const result = requireFinished(work());
     if (!database.isTransaction) throw new Error(endedEarly);
     database.exec("COMMIT");

@@ -140,10 +140,23 @@ test("an old, missing or empty file is refused each time, and the app goes on", 
   const files = [old.file, host.createFile(), empty];
   for (const file of [...files, ...files]) {
     const other = host.start(file);
-    await expect(other.finish(other.starting)).rejects.toThrow(StaleFileError);
+    await expect(other.finish(other.starting)).rejects.toThrow("this is not the newest file");
   }
   expect(await write(app, "c")).toBe("abc");
 });
+
+test.each([1, 2])(
+  "a new instance that starts while the old one writes %i times to the same file is told so",
+  async (count) => {
+    const { host, app } = await startWithHistory();
+    const next = host.start(app.file);
+    await settle();
+    for (const entry of "cd".slice(0, count)) await write(app, entry);
+    await expect(next.finish(next.starting)).rejects.toThrow("another instance of the app");
+    app.kill();
+    expect(await write(host.start(app.file), "e")).toBe(`${"abcd".slice(0, 2 + count)}e`);
+  },
+);
 
 test("a file that is put back under the running app is refused", async () => {
   const { app, old } = await startWithHistory();
