@@ -1,7 +1,6 @@
 /** In a rehearsal, an app gets a CVM and a contract of its own. */
 import { listRpcUrls } from "../../clusterAccess/addresses.ts";
 import { setProgress, stopProgress } from "../../lib/progress.ts";
-import { printError } from "../../lib/terminal.ts";
 import { grantIfUnlocked, inTurn } from "../../local/app/grantRoles.ts";
 import { bootAppCvm } from "../../local/rehearsal/appCvm.ts";
 import { readAppFile } from "../../local/rehearsal/appFile.ts";
@@ -19,7 +18,6 @@ export async function startInRehearsal(
   setProgress("Starting the app's CVM");
   if (compose !== undefined) {
     const file = readAppFile(compose, rehearsal, process.env);
-    for (const warning of file.warnings) printError(`warning: ${compose}: ${warning}`);
     const agent = await bootAppCvm(rehearsal, { ...options, composeFile: file.text });
     // The sidecar's process prints what it waits for.
     stopProgress();

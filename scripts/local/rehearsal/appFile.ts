@@ -1,9 +1,10 @@
-/** Finds the sidecar in an app's Compose file. */
+/** Finds the sidecar in an app's Compose file, and refuses a file that would not start or not be safe in a real CVM. */
 import { parse, parseAllDocuments, YAMLParseError } from "yaml";
 import { z } from "zod";
 import { readText, splitLines } from "../../../node/src/lib/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
+import { findFieldProblems } from "../../operations/release/composeFields.ts";
 import { findForeignUrl, splitOption } from "./foreignUrls.ts";
 import type { RunningRehearsal } from "./running.ts";
 
@@ -13,17 +14,18 @@ export type AppFile = {
   readonly command: readonly string[];
   /** The sidecar's RPC_KEYS. */
   readonly rpcKeys: string;
-  /** The parts of the file that its compose hash would not fix in a real CVM. */
-  readonly warnings: readonly string[];
 };
 
-type Service = Readonly<Partial<Record<"image" | "command" | "environment", unknown>>>;
+type Service = Readonly<Partial<Record<"image" | "command" | "environment" | "volumes", unknown>>>;
 
 /** These fields choose a service's code, or the files and programs in its container. */
 const codeFields = "entrypoint command healthcheck post_start pre_stop volumes".split(" ");
 const fileFields = ["build", "env_file", "extends"];
 
-const fileSchema = z.object({
+/** The paths at which dstack's library looks for the guest agent's socket, and their folders. */
+const agentPath = /^(?:\/var)?\/run(?:\/dstack)?(?:\/dstack\.sock|\/)?$/;
+
+const fileSchema = z.looseObject({
   services: z.record(z.string(), z.unknown()),
   configs: z.unknown().optional(),
   include: z.unknown().optional(),
@@ -47,10 +49,11 @@ export function readAppFile(
 ): AppFile {
   try {
     const text = readText(path);
-    const { command, environment, warnings } = findSidecar(text);
+    const { command, environment, problems } = findSidecar(text);
     const problem = findForeignUrl(rehearsal, command.flatMap(splitOption));
     if (problem !== null) throw new Error(`its sidecar runs in a rehearsal, ${problem}`);
-    return { text, command, rpcKeys: readRpcKeys(environment, variables), warnings };
+    if (problems.length > 0) throw new Error(problems.join(`\nerror: --compose ${path}: `));
+    return { text, command, rpcKeys: readRpcKeys(environment, variables) };
   } catch (cause) {
     throw new UsageError(`--compose ${path}: ${describeError(cause)}`, { cause });
   }
@@ -83,7 +86,7 @@ function findSidecar(text: string) {
       .flat()
       .some((words) => typeof words === "string" && /(^|\s)--attest(\s|$)/.test(words)),
   );
-  const [[, sidecar] = []] = sidecars;
+  const [[sidecarName, sidecar] = []] = sidecars;
   if (sidecar === undefined || sidecars.length > 1) {
     throw new Error(
       `expected one service with --attest in its command, as in docs/build/sidecar.md, and found ${sidecars.length}`,
@@ -115,11 +118,28 @@ function findSidecar(text: string) {
   return {
     command: command.map((word) => word.replaceAll("$$", "$")),
     environment: sidecar.environment,
-    warnings: open.map(
-      (part) =>
-        `the compose hash does not cover ${part}, so whoever deploys the CVM chooses it: expected the value in the file, and an image by its digest`,
-    ),
+    problems: [
+      ...findFieldProblems(file.data),
+      ...open.map(
+        (part) =>
+          `the compose hash does not cover ${part}, so the host could choose it: expected the value in the file, and an image as name@sha256:…`,
+      ),
+      ...(mountsAgent(sidecar, command)
+        ? []
+        : [
+            `the sidecar ${sidecarName} cannot get a quote without dstack's socket: expected /var/run/dstack.sock:/var/run/dstack.sock in its volumes`,
+          ]),
+    ],
   };
+}
+
+function mountsAgent({ volumes }: Service, command: readonly string[]): boolean {
+  const hasOwnPath = command.flatMap(splitOption).includes("--agent");
+  return [volumes].flat().some((mount) => {
+    const [source, target] =
+      typeof mount === "string" ? mount.split(":") : [Object(mount).source, Object(mount).target];
+    return agentPath.test(source) && (hasOwnPath || agentPath.test(target));
+  });
 }
 
 /** The fields that choose a service's code. In the sidecar, every variable but RPC_KEYS could choose its code or cluster. */

@@ -123,7 +123,12 @@ const service = fields({
   ...optional(pairs, "annotations environment labels sysctls"),
   ...optional(textOrTexts.nullable(), "command entrypoint"),
   ...optional(z.array(hook), "post_start pre_stop"),
-  ...optional(z.unknown(), "blkio_config credential_spec develop gpus storage_opt"),
+  ...optional(
+    z.unknown(),
+    `blkio_config build credential_spec develop dns dns_opt dns_search env_file expose extends extra_hosts gpus
+     hostname label_file links mac_address models network_mode networks profiles provider secrets storage_opt
+     use_api_socket volumes_from`,
+  ),
   pid: text.nullish(),
   tmpfs: textOrTexts.optional(),
   group_add: z.array(number).optional(),
@@ -175,9 +180,19 @@ function byName(kind: z.ZodType) {
   });
 }
 
-/** It lacks the fields that `furtherServices.ts` refuses. */
-export const composeFields = z.object({
+const composeFile = fields({
   services: byName(service),
   volumes: byName(volume.nullable()).optional(),
   configs: byName(z.unknown()).optional(),
+  ...optional(z.unknown(), "include models name networks secrets version"),
 });
+
+/** Lists the fields for which Compose would refuse the file. */
+export function findFieldProblems(file: unknown): readonly string[] {
+  const { error } = composeFile.safeParse(file);
+  return error === undefined ? [] : describeIssues(error);
+}
+
+export function describeIssues({ issues }: z.ZodError): readonly string[] {
+  return issues.map(({ path, message }) => [path.join("."), message].filter(Boolean).join(": "));
+}

@@ -9,7 +9,7 @@ import { z } from "zod";
 import { decodeText, readBytes } from "../../../node/src/lib/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
-import { composeFields } from "./composeFields.ts";
+import { describeIssues, findFieldProblems } from "./composeFields.ts";
 import { parseComposeYaml } from "./composeYaml.ts";
 import { isByDigest } from "./records.ts";
 
@@ -91,13 +91,9 @@ export function readFurtherServices(file: string): FurtherServices {
   if (!parsed.success) throw refuse(describeIssues(parsed.error));
   const problems = findFileProblems(parsed.data);
   if (problems.length > 0) throw refuse(problems);
-  const { error } = composeFields.safeParse(parsed.data);
-  if (error !== undefined) throw refuse(describeIssues(error));
+  const fieldProblems = findFieldProblems(parsed.data);
+  if (fieldProblems.length > 0) throw refuse(fieldProblems);
   return parsed.data;
-}
-
-function describeIssues({ issues }: z.ZodError): readonly string[] {
-  return issues.map(({ path, message }) => [path.join("."), message].filter(Boolean).join(": "));
 }
 
 /** Drops the top-level `name`, `version` and `x-` fields. */

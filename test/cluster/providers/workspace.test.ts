@@ -52,20 +52,26 @@ test("the rehearsal has printed one screen without a warning, and logged the res
 test("a Compose file is a new version of the same app, which waits for the grant that its sidecar prints", async () => {
   await run(`${cli} app shop --namespace -- ${callStore("put", { key, value })}`);
   await run(
-    `echo "services: { store: { command: [--attest, --namespace, --contract=$CONTRACT, '--rpc=$RPC_URLS'] } }" >shop.yaml`,
+    `echo "services: { store: { image: store@sha256:00, volumes: [/run/dstack.sock:/run/dstack.sock], command: [--attest, --namespace, --contract=$CONTRACT, '--rpc=$RPC_URLS'] } }" >shop.yaml`,
   );
   const app = open(
     `${cli} app shop --compose shop.yaml -- ${callStore("range", { key })} 2>&1 | tee shop.log`,
   );
   await app.waitFor(/dstack-cluster workload .*\n/);
   const log = await run("cat shop.log");
-  expect(log).toContain("warning: shop.yaml: the compose hash does not cover store's image");
   const [, appId] = /has the app ID (\w+)/.exec(log) ?? [];
   expect(await run(`${cast} call 0x${appId} 'owner()(address)'`)).toBe(
     await run(`${cast} wallet address "$APP_KEY"`),
   );
   await run(`${cli} ${/dstack-cluster (workload .*)/.exec(log)?.[1]} --yes`);
   expect(await app.ended).toContain(value);
+});
+
+test("an app does not boot a file whose image the host could choose", async () => {
+  await run("sed 's/store@sha256:00/$STORE_IMAGE/' shop.yaml >open.yaml");
+  await expect(run(`${cli} app shop --compose open.yaml -- true`)).rejects.toThrow(
+    "the compose hash does not cover store's image",
+  );
 });
 
 test("an app does not boot an image that the KMS refuses", async () => {

@@ -4,16 +4,28 @@ import { expect, test } from "vitest";
 import { readAppFile } from "../../../scripts/local/rehearsal/appFile.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 
+const socket = "/var/run/dstack.sock:/var/run/dstack.sock";
+const sound = `image: a@sha256:00, volumes: [${socket}]`;
+
 function read(services: string, rest = "") {
   const path = join(temporaryFolder(), "app.yaml");
   writeFileSync(path, `services: { shop: { image: shop@sha256:00 }, ${services} }\n${rest}`);
   return readAppFile(path, { rpc: "http://127.0.0.1:464", basePort: 0 }, { RPC_KEYS: "mine" });
 }
 
+function listProblems(services: string, rest = ""): readonly string[] {
+  try {
+    read(services, rest);
+    return [];
+  } catch (error) {
+    return String(error).split("\n");
+  }
+}
+
 test.each(["[--attest, --rpc=http://127.0.0.1:466/1]", "--attest  --rpc=http://127.0.0.1:466/1"])(
   "the sidecar gets the command %s unchanged",
   (command) => {
-    expect(read(`store: { command: ${command} }`).command).toEqual([
+    expect(read(`store: { ${sound}, command: ${command} }`).command).toEqual([
       "--attest",
       "--rpc=http://127.0.0.1:466/1",
     ]);
@@ -30,7 +42,7 @@ test.each([
   ["[RPC_KEYS=a$$b]", "a$b"],
   ["[RPC_KEYS=]", ""],
 ])("the environment %s gives the sidecar the keys '%s'", (environment, keys) => {
-  expect(read(`store: { command: [--attest], environment: ${environment} }`).rpcKeys).toBe(keys);
+  expect(read(`store: { ${sound}, command: [--attest], environment: ${environment} }`).rpcKeys).toBe(keys);
 });
 
 test.each([
@@ -49,7 +61,7 @@ test.each([
 });
 
 test("$$ in the sidecar's command is a dollar sign", () => {
-  expect(read("a: { command: [--attest, a$$b] }").command).toEqual(["--attest", "a$b"]);
+  expect(read(`a: { ${sound}, command: [--attest, a$$b] }`).command).toEqual(["--attest", "a$b"]);
 });
 
 test.each([
@@ -57,20 +69,44 @@ test.each([
   ["entrypoint: [$PROGRAM], environment: [NODE_OPTIONS]", ["a's entrypoint", "a's NODE_OPTIONS"]],
   ["}, b: { image: $IMAGE, command: $COMMAND", ["b's image", "b's command"]],
   ["}, b: { image: 'b:latest'", ["b's image"]],
-  ["healthcheck: { test: $CHECK }, volumes: ['$CODE:/app']", ["a's healthcheck", "a's volumes"]],
+  ["healthcheck: { test: $CHECK }, }, b: { image: b@sha256:00, volumes: ['$CODE:/app']", ["a's healthcheck", "b's volumes"]],
   ["post_start: [{ command: $HOOK }], env_file: a.env", ["a's post_start", "a's env_file"]],
   ["healthcheck: { test: $$CHECK }, ports: ['$PORT:80']", []],
-])("the file with %s leaves %j open", (fields, open) => {
-  const { warnings } = read(`a: { image: a@sha256:00, command: [--attest], ${fields} }`);
-  expect(warnings).toEqual(open.map((each) => expect.stringContaining(each)));
+])("the file with %s is refused for %j", (fields, open) => {
+  expect(listProblems(`a: { ${sound}, command: [--attest], ${fields} }`)).toEqual(
+    open.map((each) => expect.stringContaining(`does not cover ${each}`)),
+  );
 });
 
-test("configs from outside the file, and included files, are left open", () => {
+test("configs from outside the file, and included files, are refused", () => {
   const configs = "configs: { a: { content: $$A }, b: { content: $B }, c: { file: c.sh } }";
-  const sidecar = "a: { image: a@sha256:00, command: [--attest] }";
-  expect(read(sidecar, `${configs}\ninclude: [more.yaml]`).warnings).toEqual(
+  const sidecar = `a: { ${sound}, command: [--attest] }`;
+  expect(listProblems(sidecar, `${configs}\ninclude: [more.yaml]`)).toEqual(
     ["config b", "config c", "include"].map((each) => expect.stringContaining(each)),
   );
+});
+
+test.each([
+  ["enviroment: {}", "", "services.a: Compose does not know enviroment"],
+  ["healthcheck: { tests: x }", "", "services.a.healthcheck: Compose does not know tests"],
+  ["x-note: 1, network_mode: host", "volumse: {}", "Compose does not know volumse"],
+])("a misspelt key is refused: %s %s", (fields, rest, problem) => {
+  expect(listProblems(`a: { ${sound}, command: [--attest], ${fields} }`, rest)).toEqual([
+    expect.stringContaining(problem),
+  ]);
+});
+
+test.each([
+  ["[--attest]", `[${socket}:ro]`, true],
+  ["[--attest]", "[{ type: bind, source: /run/dstack.sock, target: /run/dstack.sock }]", true],
+  ["[--attest, --agent=/agent]", "[/var/run/dstack.sock:/agent]", true],
+  ["[--attest]", "[/var/run/dstack.sock:/agent]", false],
+  ["[--attest]", "[/var/run/docker.sock:/var/run/dstack.sock]", false],
+  ["[--attest]", "[]", false],
+])("a sidecar with %s and the volumes %s reaches dstack: %s", (command, volumes, reaches) => {
+  expect(
+    listProblems(`a: { image: a@sha256:00, command: ${command}, volumes: ${volumes} }`),
+  ).toEqual(reaches ? [] : [expect.stringContaining("without dstack's socket")]);
 });
 
 test("broken YAML is refused with its line, and is not quoted", () => {
