@@ -1,7 +1,7 @@
 /** Counts the bodies that routes are still receiving towards the same limit as incomplete requests of etcd's API. */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { describeLimit } from "../runtime/calls/loadLimits.ts";
+import { describeLimit } from "../lib/loadLimits.ts";
 import { getClientNetwork } from "./clientAddress.ts";
 import { incompleteMessages, requestBytesMax } from "./etcd/messages.ts";
 import { RequestError } from "./message/problem.ts";

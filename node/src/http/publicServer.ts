@@ -10,7 +10,7 @@
 
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import { quoted } from "../errors.ts";
-import { recordRefusal } from "../runtime/calls/loadLimits.ts";
+import { recordRefusal } from "../lib/loadLimits.ts";
 import { trackRepeatedFailures } from "../runtime/lib/repeatedFailures.ts";
 import { healthCheckEveryMs, tolerateFailures } from "../runtime/report/healthFile.ts";
 import { createApp } from "./app.ts";

@@ -16,7 +16,7 @@ import type { Moment, Store } from "../store/store.ts";
 import type { SpaceName } from "../store/writes.ts";
 import type { AdmitAnchoredCall } from "./anchoring/types.ts";
 import type { BootProof, GracePeriods, VerifyWorkload } from "./attestation.ts";
-import type { RecentRefusals } from "./calls/loadLimits.ts";
+import type { RecentRefusals } from "./calls/monitorRefusals.ts";
 import type { ClockStatus } from "./clock/clusterClock.ts";
 import type { MandateStart } from "./contract/mandates.ts";
 import type { EffectsReport } from "./hosting/effectsReport.ts";

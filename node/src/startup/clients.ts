@@ -1,7 +1,7 @@
 import type { HttpServer } from "../http/server.ts";
 import type { Backups } from "../runtime/backup/backups.ts";
 import { createNodeApi } from "../runtime/calls/createNodeApi.ts";
-import { monitorRefusals } from "../runtime/calls/loadLimits.ts";
+import { monitorRefusals } from "../runtime/calls/monitorRefusals.ts";
 import type { NodeApi } from "../runtime/nodeApi.ts";
 import {
   availableNames,

@@ -4,7 +4,7 @@ import type { TLSSocket } from "node:tls";
 import type { Message } from "../consensus/message.ts";
 import type { Boot, BootKey } from "../consensus/state/ids.ts";
 import { ClusterError } from "../errors.ts";
-import { recordRefusal } from "../runtime/calls/loadLimits.ts";
+import { recordRefusal } from "../lib/loadLimits.ts";
 import type { PeerRequest, PeerResponse } from "../runtime/ports.ts";
 import { oldestVersion } from "../stateMachine/clusterVersion.ts";
 import { decodeFrame, type Frame } from "./codec.ts";

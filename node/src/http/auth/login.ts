@@ -20,7 +20,7 @@ import {
   verifyContractSignature,
 } from "../../lib/walletSignature.ts";
 import { CallError, createOverloadError } from "../../runtime/calls/calls.ts";
-import { recordRefusal } from "../../runtime/calls/loadLimits.ts";
+import { recordRefusal } from "../../lib/loadLimits.ts";
 import type { NodeApi } from "../../runtime/nodeApi.ts";
 import { isAnyVersionUser } from "../../stateMachine/etcd/anyVersion.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";

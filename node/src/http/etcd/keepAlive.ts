@@ -1,6 +1,6 @@
 /** etcd's LeaseKeepAlive stream: forwards the client's renewals to the leader. */
 
-import { recordRefusal } from "../../runtime/calls/loadLimits.ts";
+import { recordRefusal } from "../../lib/loadLimits.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { encodeLeaseId } from "../../stateMachine/etcd/keyValues.ts";
 import { leaseRecordKey } from "../../stateMachine/etcd/leases.ts";

@@ -8,7 +8,7 @@
  */
 
 import { sizeBudget } from "../../lib/memoryLimit.ts";
-import { recordRefusal } from "../../runtime/calls/loadLimits.ts";
+import { recordRefusal } from "../../lib/loadLimits.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { measureKeyValues } from "../../stateMachine/etcd/keyValues.ts";
 import { largeResponseBytes } from "../../stateMachine/etcd/range.ts";

@@ -7,7 +7,7 @@
 
 import type { ServerResponse } from "node:http";
 import { sizeBudget } from "../../lib/memoryLimit.ts";
-import { type LoadLimit, recordRefusal } from "../../runtime/calls/loadLimits.ts";
+import { type LoadLimit, recordRefusal } from "../../lib/loadLimits.ts";
 import { toClientNetwork } from "../../runtime/network/addresses.ts";
 import { getRemoteAddress } from "../../runtime/network/proxyProtocol.ts";
 

@@ -5,7 +5,7 @@
  */
 
 import { createHash } from "node:crypto";
-import { recordRefusal } from "../../runtime/calls/loadLimits.ts";
+import { recordRefusal } from "../../lib/loadLimits.ts";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { snapshotResponse } from "../../stateMachine/etcd/maintenanceSchema.ts";

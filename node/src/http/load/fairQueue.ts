@@ -7,7 +7,7 @@
  */
 
 import { overloaded } from "../../runtime/calls/calls.ts";
-import type { LoadLimit } from "../../runtime/calls/loadLimits.ts";
+import type { LoadLimit } from "../../lib/loadLimits.ts";
 import { createRoundRobin } from "./roundRobin.ts";
 
 export type Requester = {

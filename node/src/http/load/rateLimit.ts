@@ -5,7 +5,7 @@
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
-import { recordRefusal } from "../../runtime/calls/loadLimits.ts";
+import { recordRefusal } from "../../lib/loadLimits.ts";
 import { toClientNetwork } from "../../runtime/network/addresses.ts";
 import { getRemoteAddress } from "../../runtime/network/proxyProtocol.ts";
 import type { NodeApi } from "../../runtime/nodeApi.ts";

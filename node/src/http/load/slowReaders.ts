@@ -11,7 +11,7 @@
 
 import type { Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
-import { recordRefusal } from "../../runtime/calls/loadLimits.ts";
+import { recordRefusal } from "../../lib/loadLimits.ts";
 import type { Count } from "../../runtime/ports.ts";
 import { type LingerLimits, linger } from "./linger.ts";
 

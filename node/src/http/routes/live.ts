@@ -10,7 +10,7 @@
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
-import { recordRefusal } from "../../runtime/calls/loadLimits.ts";
+import { recordRefusal } from "../../lib/loadLimits.ts";
 import { printable } from "../../runtime/lib/printable.ts";
 import type { LiveReport, NodeApi } from "../../runtime/nodeApi.ts";
 import type { Count } from "../../runtime/ports.ts";

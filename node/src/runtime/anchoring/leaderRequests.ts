@@ -2,6 +2,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
 import { ClusterError } from "../../errors.ts";
+import { recordRefusal } from "../../lib/loadLimits.ts";
 import { findBudgetWaitMs } from "../../stateMachine/anchorBudgets.ts";
 import { findServingLeader, type ServingLeader } from "../calls/currentLeader.ts";
 import { type AnchorRounds, createAnchorRounds } from "./anchorRounds.ts";
@@ -111,8 +112,10 @@ function explainExhausted(
   const waitMs = member.replicated.read((_store, _moment, lookup) =>
     findBudgetWaitMs(lookup, app, anchorsPerDay, member.clock.nowMs()),
   );
-  if (waitMs > 0)
+  if (waitMs > 0) {
+    recordRefusal("anchorBudget");
     return `${app} has used its ${anchorsPerDay} anchors a day: try again in ${Math.ceil(waitMs / 1_000)} s, or have APP_ANCHORS_PER_DAY raised`;
+  }
   if (chain.canPayForApps()) return null;
   chain.refreshBalance();
   return `the leader's wallet ${member.runner.replica().setup.self.member} has only its reserve for elections at current prices: add funds to it`;

@@ -3,7 +3,7 @@
 import type { Attestation, NodeApi } from "../nodeApi.ts";
 import type { NodeState } from "../nodeState.ts";
 import type { Count } from "../ports.ts";
-import type { RecentRefusals } from "./loadLimits.ts";
+import type { RecentRefusals } from "./monitorRefusals.ts";
 
 export type NodeApiOptions = {
   readonly nodeState: NodeState;

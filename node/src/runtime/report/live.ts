@@ -4,7 +4,7 @@ import { entryAt } from "../../consensus/state/log.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
 import { rootRole } from "../../stateMachine/etcd/rights.ts";
 import type { Usage } from "../../stateMachine/quota.ts";
-import type { RecentRefusals } from "../calls/loadLimits.ts";
+import type { RecentRefusals } from "../calls/monitorRefusals.ts";
 import type {
   ContractSummary,
   LiveReport,

@@ -2,6 +2,7 @@
  * Relays clients' encrypted requests to other members, and nowhere else. The relay sees the client's address, but not
  * the request.
  */
+import { describeLimit, recordRefusal } from "../../lib/loadLimits.ts";
 import { getErrorMessage } from "../../errors.ts";
 import { createFairLimiter } from "../../framework/fairLimiter.ts";
 import type { Served } from "../../framework/service.ts";
@@ -53,7 +54,7 @@ export function createRelay({ isSealed }: Pick<Gateway, "isSealed">, nowMs: () =
           outcome: "indefinite",
         });
       case "busy":
-        return unavailable("privacy.busy", { detail: `${member} has too many requests in flight` });
+        return refuseAsBusy();
       default:
         return response satisfies never;
     }
@@ -79,7 +80,7 @@ export function createRelay({ isSealed }: Pick<Gateway, "isSealed">, nowMs: () =
       // limit is divided among the relays.
       const release =
         limiter.tryAcquire(call.address, context.members().length - 1) ??
-        call.unavailable("privacy.busy", { detail: "this member has too many requests in flight" });
+        refuseAsBusy();
       try {
         return await forward(call, sealed, context);
       } finally {
@@ -140,4 +141,9 @@ function unknownKey(member: string): Response {
   };
   const headers = { "content-type": "application/problem+json" };
   return new Response(JSON.stringify(document), { status: 400, headers });
+}
+
+function refuseAsBusy(): never {
+  recordRefusal("relayedCalls");
+  return unavailable("privacy.busy", { detail: describeLimit("relayedCalls") });
 }

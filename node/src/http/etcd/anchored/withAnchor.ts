@@ -2,7 +2,7 @@
 
 import { ClusterError } from "../../../errors.ts";
 import type { AnchoredCall } from "../../../runtime/anchoring/types.ts";
-import { recordRefusal } from "../../../runtime/calls/loadLimits.ts";
+import { recordRefusal } from "../../../lib/loadLimits.ts";
 import { clientWork } from "../../../runtime/lib/clientWork.ts";
 import type { Count } from "../../../runtime/ports.ts";
 import { EtcdError } from "../../../stateMachine/etcd/errors.ts";

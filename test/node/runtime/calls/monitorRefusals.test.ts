@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { overloaded } from "../../../../node/src/runtime/calls/calls.ts";
-import { monitorRefusals } from "../../../../node/src/runtime/calls/loadLimits.ts";
+import { monitorRefusals } from "../../../../node/src/runtime/calls/monitorRefusals.ts";
 
 test("a refusal names its setting, is logged once in ten minutes, and is reported for as long", () => {
   const warn = vi.fn();

@@ -5,8 +5,6 @@
  * Most budgets belong to the process and have no log of their own, so refusals travel on a diagnostics channel.
  */
 import { channel } from "node:diagnostics_channel";
-import { trackRepeatedFailures } from "../lib/repeatedFailures.ts";
-import type { Log } from "../ports.ts";
 
 const moreSpeed = "give the members more processor time, or faster disks";
 const moreMemory = "add members, or raise NODE_MEMORY_LIMIT if it is below 2 GiB";
@@ -22,6 +20,12 @@ export const loadLimits = {
     cause: "too many calls wait for an anchor",
     remedy: "let clients send fewer at a time",
   },
+  anchorBudget: {
+    cause: "an app or a service has used its anchors for the day",
+    remedy: "raise APP_ANCHORS_PER_DAY",
+  },
+  relayedCalls: { cause: "too many calls are being relayed", remedy: "add members" },
+  uploads: { cause: "too many uploads are in progress", remedy: moreMemory },
   backups: { cause: "too many backups are in progress", remedy: "run them one at a time" },
   idempotencyKeys: {
     cause: "commands with new idempotency keys arrive too fast",
@@ -42,14 +46,8 @@ export const loadLimits = {
 } as const;
 
 export type LoadLimit = keyof typeof loadLimits;
-export type RecentRefusals = {
-  readonly cause: string;
-  readonly remedy: string;
-  readonly agoMs: number;
-};
 
-const refusals = channel("dstack-cluster.refusals");
-const reportedMs = 600_000;
+export const refusals = channel("dstack-cluster.refusals");
 
 export function recordRefusal(limit: LoadLimit): void {
   refusals.publish(limit);
@@ -59,27 +57,4 @@ export function recordRefusal(limit: LoadLimit): void {
 export function describeLimit(limit: LoadLimit): string {
   const { cause, remedy } = loadLimits[limit];
   return `${cause}: retry later, or ask the operator to ${remedy}`;
-}
-
-/** Logs refusals until `signal` aborts. @returns a function that lists the limits which have refused lately */
-export function monitorRefusals(
-  log: Pick<Log, "warn">,
-  signal: AbortSignal,
-  nowMs = () => performance.now(),
-): () => readonly RecentRefusals[] {
-  const lastMs = new Map<LoadLimit, number>();
-  const failures = trackRepeatedFailures(nowMs);
-  function onRefusal(message: unknown): void {
-    const limit = message as LoadLimit;
-    const { cause, remedy } = loadLimits[limit];
-    lastMs.set(limit, nowMs());
-    if (failures.chooseLevel(limit) === "warn")
-      log.warn({ limit }, `a client was refused, because ${cause}; if that continues, ${remedy}`);
-  }
-  refusals.subscribe(onRefusal);
-  signal.addEventListener("abort", () => refusals.unsubscribe(onRefusal));
-  return () =>
-    [...lastMs]
-      .map(([limit, atMs]) => ({ ...loadLimits[limit], agoMs: Math.round(nowMs() - atMs) }))
-      .filter(({ agoMs }) => agoMs < reportedMs);
 }
