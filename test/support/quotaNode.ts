@@ -44,7 +44,7 @@ export async function createQuotaNode(
     quotaBytes,
     nowMs: () => nowMs,
     handlers: createHandlers(services, loneHost),
-    guarded: protectServices(services).guarded,
+    ...protectServices(services),
   };
   const store = loneStore(options);
   const app = createApp({ ...fixture({ store }), services });

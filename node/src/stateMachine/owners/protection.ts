@@ -10,6 +10,7 @@
 import type { Bytes, Interval } from "../../store/bytes.ts";
 import { privateStateKey } from "../../store/privateKeys.ts";
 import type { Store } from "../../store/store.ts";
+import { isRestoring } from "../backup/progress.ts";
 import { ownersVersion, readClusterVersion } from "../clusterVersion.ts";
 import { createLookup } from "../etcd/rights.ts";
 import { hasRows, listRelocations, mergeLayout, type Relocation } from "./layout.ts";
@@ -86,7 +87,8 @@ export function isBlocking({ state, from }: Relocation, store: Store, revision?:
 /** Whether the state comes from a release that did not record its services. Their rows cannot be told from root's. */
 function predatesRecord(store: Store): boolean {
   const lookup = createLookup(store, Number.POSITIVE_INFINITY);
-  return lookup(protectionKey) === null || readClusterVersion(store) < ownersVersion;
+  const isOldBackup = isRestoring(lookup) && lookup(protectionKey) === null;
+  return isOldBackup || readClusterVersion(store) < ownersVersion;
 }
 
 /** @param namesWithPrivateKeys these services are private even if an earlier release has not recorded that */

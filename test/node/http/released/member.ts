@@ -5,6 +5,7 @@ import {
   toCallCommand,
   toRequest,
 } from "../../../../node/src/framework/command.ts";
+import { declareProtection } from "../../../../node/src/framework/protection.ts";
 import { service, table, z } from "../../../../node/src/framework/service.ts";
 import { createApp } from "../../../../node/src/http/app.ts";
 import { createPrivateSeal } from "../../../../node/src/runtime/backup/privateSeal.ts";
@@ -32,7 +33,8 @@ export async function createMember({ setup, rows }: Recording) {
   const handlers = createHandlers([...services, loader], { ...loneHost, cluster }, aliases);
   // Some statistics are null until time has passed.
   let timeMs = nowMs;
-  const store = loneStore({ handlers, quotaBytes: 2 ** 28, nowMs: () => timeMs });
+  const protection = declareProtection(services);
+  const store = loneStore({ handlers, protection, quotaBytes: 2 ** 28, nowMs: () => timeMs });
   store.subscribe(() => {
     timeMs += 10;
   });
