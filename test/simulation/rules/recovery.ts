@@ -59,7 +59,7 @@ export const recoveryRules: readonly Rule[] = [
     section: "3.8",
     edits: [
       {
-        file: "replication/commit.ts",
+        file: "replication/bootStatus.ts",
         find: "if (valid === bootKey) return (membership.succeededAt.get(member) ?? 0) <= commitIndex;",
         replace: "if (valid === bootKey) return true;",
       },
@@ -118,7 +118,7 @@ export const recoveryRules: readonly Rule[] = [
     section: "7.5",
     edits: [
       {
-        file: "replication/commit.ts",
+        file: "replication/bootStatus.ts",
         find: "namedAt !== undefined && namedAt <= replica.commitIndex",
         replace: "namedAt !== undefined",
       },
@@ -131,7 +131,7 @@ export const recoveryRules: readonly Rule[] = [
     section: "7.6",
     edits: [
       {
-        file: "replication/commit.ts",
+        file: "replication/bootStatus.ts",
         find: "return (membership.namedAt.get(member) ?? 0) <= commitIndex;",
         replace: "return false;",
       },

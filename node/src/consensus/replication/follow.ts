@@ -10,7 +10,8 @@ import { positionAt } from "../state/log.ts";
 import { mayRejoin } from "../state/membership.ts";
 import { andThen, emit, type Replica, type Step, stay } from "../state/replica.ts";
 import { findMember } from "../state/roster.ts";
-import { commitTo, updateStatus } from "./commit.ts";
+import { updateStatus } from "./bootStatus.ts";
+import { commitTo } from "./commit.ts";
 import { haltOnConflict, mergeEntries } from "./mergeEntries.ts";
 
 export function onAppend(replica: Replica, from: Boot, message: Append): Step {

@@ -35,7 +35,7 @@ import {
   withProgress,
 } from "../state/replica.ts";
 import type { Snapshot } from "../state/snapshot.ts";
-import { haltIfReplaced, updateStatus } from "./commit.ts";
+import { haltIfReplaced, updateStatus } from "./bootStatus.ts";
 import { recordLeaderContact } from "./follow.ts";
 import { oldestNeededIndex, retainedBytesLimit } from "./lag.ts";
 import { membershipAt } from "./mergeEntries.ts";
