@@ -7,6 +7,9 @@
  *
  * A charge outlives its key if that is deleted through etcd's API. Stores of earlier releases may hold further charges
  * without a key. `reviewCharges` finds both kinds.
+ *
+ * A _meter_ is a running sum over a range of keys, which the store updates with each write. A _tenant_ is a service or an
+ * app that has a share of its own.
  */
 
 import { type Bytes, keyAfter, prefixInterval, singleKey, toBytes } from "../store/bytes.ts";
@@ -55,7 +58,10 @@ export function measureAnonymousShare(store: Store, quota: Quota): ShareUsage {
   };
 }
 
-/** Meters are created only for services that write while the share is full. */
+/**
+ * The store recognises a meter by its identity, so each is created once. This has at most one entry for each loaded
+ * service, and only for those that write while the share is full.
+ */
 const tenantMeters = new Map<Tenant, readonly Meter[]>();
 
 /** At least the part of the share that one service takes. All of its timers and effects count, whoever has caused them. */

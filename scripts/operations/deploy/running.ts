@@ -95,7 +95,10 @@ export async function fetchRegisteredMembers(
   const lenders = tokens
     .filter(({ holder, wallet }) => holder !== wallet)
     .map(({ holder }) => holder);
-  const own = new Set(lenders).size > 1 ? [await reader.owner(), signer] : lenders;
+  // The chain does not say who runs a member. If one account holds all lent tokens, that is the operator, even under a
+  // timelock. With several holders, only the tokens of the contract's owner and of the signer count as this folder's.
+  const hasSeveralHolders = new Set(lenders).size > 1;
+  const own = hasSeveralHolders ? [await reader.owner(), signer] : lenders;
   const wallets = tokens
     .filter(({ holder, wallet }) => holder === wallet || own.includes(holder))
     .map(({ wallet }) => wallet as Address)

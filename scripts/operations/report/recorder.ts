@@ -109,6 +109,7 @@ export async function recordProvider(
   recorder.plan = plan;
   recorder.secrets.addVariables(values);
   const recorded = recordFetch(recorder, recorder.replay ?? send);
+  // The report needs a provider that still responds once the run is stopped. The run gets a second one, which then hangs.
   recorder.provider = await open(recorded);
   const provider = await open((...args) => (recorder.isStopped ? forever : recorded(...args)));
   return {

@@ -46,6 +46,18 @@ export type ScheduleOptions = {
   readonly signal: AbortSignal;
 };
 
+/** What this member knows of the backup that is due next. It begins again whenever the state records a backup. */
+type Run = {
+  /** The time of the last scheduled backup; null if there is none. */
+  readonly doneMs: number | null;
+  readonly dueMs: number;
+  /** This member's failed attempts, which delay its next one until `retryAtMs`. */
+  failures: number;
+  retryAtMs: number;
+  /** Since when this member could have claimed the run; null while it could not. */
+  unclaimedSinceMs: number | null;
+};
+
 /** The leader has the most work already, so it leaves a run to the followers for this long. */
 const leaderDelayMs = 10_000;
 /** Longer than the leader's delay, so that the leader gets a turn if all followers fail. */
@@ -61,9 +73,9 @@ export function createSchedule(options: ScheduleOptions): () => Promise<void> {
   /** The time of the last backup that this member wrote. */
   let writtenMs = 0;
 
-  function createRun(doneMs: number | null) {
+  function createRun(doneMs: number | null): Run {
     const dueMs = doneMs === null ? 0 : findDueMs(doneMs);
-    return { doneMs, dueMs, failures: 0, retryAtMs: 0, unclaimedSinceMs: null as number | null };
+    return { doneMs, dueMs, failures: 0, retryAtMs: 0, unclaimedSinceMs: null };
   }
 
   function findRunToClaim(): number | null {

@@ -14,8 +14,8 @@ export function createWalletMonitor(
       if (view === null) return;
       // Otherwise the balance may be minutes old, and the cluster would not notice that a wallet was emptied or funded.
       if (leader === null && needsColdStart(replica(), view)) chain.refreshBalance();
-      const canPay = chain.canPayForColdStart(view.roster.members.length);
-      if (canPay === cannotPay) input({ kind: "balance-checked", cannotPay: !canPay });
+      const lacksFunds = !chain.canPayForColdStart(view.roster.members.length);
+      if (lacksFunds !== cannotPay) input({ kind: "balance-checked", cannotPay: lacksFunds });
     },
   };
 }

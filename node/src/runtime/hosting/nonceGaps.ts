@@ -33,8 +33,11 @@ export function createGapFiller({ replicated, wallMs, log }: GapFillerOptions) {
     const { chain } = wallets.wallet;
     const key = `${gap.address} ${chain}`;
     const last = lastGaps.get(key);
-    if (last?.nonce !== gap.nonce) lastGaps.set(key, { nonce: gap.nonce, sinceMs: wallMs() });
-    if (last?.nonce !== gap.nonce || wallMs() - last.sinceMs < patienceMs) return;
+    if (last?.nonce !== gap.nonce) {
+      lastGaps.set(key, { nonce: gap.nonce, sinceMs: wallMs() });
+      return;
+    }
+    if (wallMs() - last.sinceMs < patienceMs) return;
     const isCurrent = gap.address === wallets.wallet.address;
     const candidates = isCurrent ? [wallets.wallet] : await wallets.listFormer();
     const wallet = candidates.find(({ address }) => address === gap.address);

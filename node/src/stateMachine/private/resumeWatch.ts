@@ -5,6 +5,9 @@
  * Compaction drops a put only if a later change of its key is compacted too, and the last such change leaves a trace: a put
  * stays in the store with its revision, and a deletion goes into store/compactedDeletions.ts. A watch that finds no trace
  * has missed nothing.
+ *
+ * Two operations change keys without leaving a trace, so a watch that began before either cannot go on: a restore takes
+ * keys back to a backup, and an erasure purges their history.
  */
 import { type Bytes, type Interval, keyAfter } from "../../store/bytes.ts";
 import { isAppKey, mayHaveDeletion } from "../../store/compactedDeletions.ts";
@@ -50,8 +53,9 @@ export function* resumeWatch(
 ): Steps<Resumption | null> {
   const { data } = store;
   const { interval, start } = watch;
-  if (!isAppKey(interval.from) || start < findRestoreEnd(store, moment)) return null;
-  if (start < findErasure(store, moment, interval.from).watchFrom) return null;
+  if (!isAppKey(interval.from)) return null;
+  const { watchFrom: erasureEnd } = findErasure(store, moment, interval.from);
+  if (start < Math.max(findRestoreEnd(store, moment), erasureEnd)) return null;
   const { puts, next } = yield* findNextChange(data, moment, watch);
   if (next < moment.compacted || !isKept(data, next - 1)) return null;
   // This comes last, because compaction moves deletions from the keys to the record.
@@ -60,7 +64,7 @@ export function* resumeWatch(
   return { puts, upTo: Math.min(next - 1, moment.data) };
 }
 
-/** A restore takes keys back to earlier revisions without an event, so no watch from before it may go on. */
+/** The first revision after the last restore; 0 if there was none, and infinite during one. */
 function findRestoreEnd(store: Store, moment: Moment): number {
   const lookup = createLookup(store, moment.system);
   if (isRestoring(lookup)) return Number.POSITIVE_INFINITY;
