@@ -31,6 +31,7 @@ import {
 } from "./gatewaySettings.ts";
 import { findMemoryLimitProblems, withMemoryLimit } from "./memoryLimit.ts";
 import { imageFolder, serviceFile } from "./project.ts";
+import { withMount, withPort } from "./templateEdits.ts";
 
 /** Values by the names of a node's variables, and `NODE_MEMORY_LIMIT`. */
 export type ClusterValues = Readonly<Record<string, string>>;
@@ -177,7 +178,7 @@ export function renderAppCompose(template: Uint8Array, values: ClusterValues): s
   const text = variables.reduce(withValue, withMemoryLimit(String(before), limit));
   const { DOCKER_SOCKET: socket = "" } = values;
   const textWithPorts = listOptionalPorts(values).reduce(withPort, text);
-  const textWithEngine = socket === "" ? textWithPorts : withEngine(textWithPorts);
+  const textWithEngine = socket === "" ? textWithPorts : withMount(textWithPorts, "/var/run/docker.sock");
   const docker_compose_file = withHealthMount(textWithEngine, values);
   return serializeAppCompose({ ...content, docker_compose_file, ...buildGatewaySettings(values) });
 }
@@ -206,14 +207,6 @@ export function withSettings(
   return serializeAppCompose({ ...parseAppCompose(Buffer.from(appCompose)), ...settings });
 }
 
-/**
- * Uncomments the mount of the container engine's socket. It is commented out in the template, so that nodes without
- * deployments have no access to the socket.
- */
-function withEngine(composeFile: string): string {
-  return composeFile.replace(/^( +)# (- \/var\/run\/docker\.sock:)/m, "$1$2");
-}
-
 /** The entries of the node's `ports` that follow the template's two. */
 export function listOptionalPorts(values: ClusterValues): readonly string[] {
   const { FRONT_PORTS: fronts = "" } = values;
@@ -221,10 +214,6 @@ export function listOptionalPorts(values: ClusterValues): readonly string[] {
     ...(fronts === "" ? [] : [`${fronts}:${fronts}`]),
     ...(opensPublicPort(values) ? [`${publicPort.published}:${publicPort.target}`] : []),
   ];
-}
-
-function withPort(composeFile: string, entry: string): string {
-  return composeFile.replace(/^( +ports: \[.*)\]$/m, `$1, "${entry}"]`);
 }
 
 function withValue(composeFile: string, [name, value]: readonly [string, string]): string {

@@ -8,6 +8,7 @@
  *
  * @see https://github.com/Dstack-TEE/dstack, docs/app-health-checks.md and `PortPolicy` in dstack-types
  */
+import { withMount } from "./templateEdits.ts";
 import { z } from "zod";
 import type { Config } from "../../../node/src/config/config.ts";
 import { createNetworkMatcher } from "../../../node/src/runtime/network/addresses.ts";
@@ -77,7 +78,7 @@ export function isCompatiblePortPolicy(measured: unknown, release: unknown): boo
 
 /** Uncomments the mount of the health file's directory, if the values name that file. */
 export function withHealthMount(composeFile: string, { HEALTH_FILE: file = "" }: Values): string {
-  return file === "" ? composeFile : composeFile.replace(/^( +)# (- \/run\/health:)/m, "$1$2");
+  return file === "" ? composeFile : withMount(composeFile, "/run/health");
 }
 
 /** Lists the values that a node accepts, but that are wrong inside a CVM; one sentence each. */
