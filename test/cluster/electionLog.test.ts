@@ -1,7 +1,8 @@
 /** What the members of a real cluster report about elections, and the names that they use. */
 import { readFile } from "node:fs/promises";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { LiveReport, NodeStatus } from "../../node/src/runtime/nodeApi.ts";
+import type { LiveReport } from "../../node/src/runtime/api/liveReport.ts";
+import type { NodeStatus } from "../../node/src/runtime/api/status.ts";
 import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
 import type { Cluster } from "../../scripts/local/clusterType.ts";
 import { startCluster } from "../../scripts/local/launch.ts";

@@ -8,7 +8,7 @@
 
 import { afterAll, expect, test } from "vitest";
 import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
-import type { NodeStatus } from "../../node/src/runtime/nodeApi.ts";
+import type { NodeStatus } from "../../node/src/runtime/api/status.ts";
 import { createLayout } from "../../scripts/clusterAccess/layout.ts";
 import { pollUntil } from "../../scripts/lib/wait.ts";
 import { fetchBlockNumber } from "../../scripts/local/chain/blocks.ts";

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { Agent, type IncomingMessage, request } from "node:http";
 import { setTimeout as pause } from "node:timers/promises";
 import { expect, test } from "vitest";
-import type { NodeStatus } from "../../node/src/runtime/nodeApi.ts";
+import type { NodeStatus } from "../../node/src/runtime/api/status.ts";
 import type { SessionStart } from "../../node/src/sealed/session.ts";
 import { publicOffset } from "../../scripts/clusterAccess/ports.ts";
 import { closedLoop, openLoop, probe } from "../../scripts/lab/bench/load/workers.ts";

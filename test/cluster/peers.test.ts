@@ -1,7 +1,7 @@
 /** What members report about their channels, while one member is cut off and after it is back. */
 
 import { expect, onTestFinished, test } from "vitest";
-import type { PeerStatus } from "../../node/src/runtime/nodeApi.ts";
+import type { PeerStatus } from "../../node/src/runtime/api/status.ts";
 import { createLayout } from "../../scripts/clusterAccess/layout.ts";
 import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
 import { startCluster } from "../../scripts/local/launch.ts";

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import type { NodeStatus } from "../../node/src/runtime/nodeApi.ts";
+import type { NodeStatus } from "../../node/src/runtime/api/status.ts";
 import { get } from "../../scripts/clusterAccess/request.ts";
 import { anyKey } from "../../scripts/clusterAccess/tls.ts";
 import { requireBackup } from "../../scripts/operations/backup/backupFile.ts";

@@ -2,7 +2,7 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
-import type { NodeStatus } from "../../node/src/runtime/nodeApi.ts";
+import type { NodeStatus } from "../../node/src/runtime/api/status.ts";
 import { type Counter, getJson, increment, startLoad } from "../support/clients.ts";
 import { leaderPosition, useCluster } from "../support/cluster.ts";
 import { patienceMs } from "../support/patience.ts";

@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { beforeAll, expect, test, vi } from "vitest";
-import type { NodeStatus } from "../../node/src/runtime/nodeApi.ts";
+import type { NodeStatus } from "../../node/src/runtime/api/status.ts";
 import { sha256Chain } from "../../node/src/storage/digest.ts";
 import { readLog } from "../../node/src/storage/recovery.ts";
 import { readSnapshot } from "../../node/src/storage/snapshots.ts";

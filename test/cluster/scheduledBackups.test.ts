@@ -5,7 +5,7 @@ import dns from "node:dns";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import type { NodeStatus } from "../../node/src/runtime/nodeApi.ts";
+import type { NodeStatus } from "../../node/src/runtime/api/status.ts";
 import type { S3Options } from "../../node/src/storage/s3/request.ts";
 import { createS3Store } from "../../node/src/storage/s3/s3Store.ts";
 import type { Cluster } from "../../scripts/local/clusterType.ts";

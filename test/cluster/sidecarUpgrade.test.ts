@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { hashPassword } from "../../node/src/http/etcd/passwords.ts";
-import type { NodeStatus } from "../../node/src/runtime/nodeApi.ts";
+import type { NodeStatus } from "../../node/src/runtime/api/status.ts";
 import manifest from "../../package.json" with { type: "json" };
 import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
 import { anyKey } from "../../scripts/clusterAccess/tls.ts";

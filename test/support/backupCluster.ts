@@ -20,7 +20,8 @@ import { createPrivateSeal } from "../../node/src/runtime/backup/privateSeal.ts"
 import { createRestores } from "../../node/src/runtime/backup/restores.ts";
 import { CallError } from "../../node/src/runtime/calls/calls.ts";
 import type { Member } from "../../node/src/runtime/memberTypes.ts";
-import type { NodeApi, StoreReader } from "../../node/src/runtime/nodeApi.ts";
+import type { NodeApi } from "../../node/src/runtime/nodeApi.ts";
+import type { StoreReader } from "../../node/src/runtime/api/storeAccess.ts";
 import { newNodeState } from "../../node/src/runtime/nodeState.ts";
 import { createCertificates } from "../../node/src/runtime/proofs/certificates.ts";
 import { createLeaseClock } from "../../node/src/runtime/state/leaseClock.ts";

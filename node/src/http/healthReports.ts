@@ -14,7 +14,7 @@
  */
 import type { Socket } from "node:net";
 import { clientWork } from "../runtime/lib/clientWork.ts";
-import type { Health } from "../runtime/nodeApi.ts";
+import type { Health } from "../runtime/api/status.ts";
 import { toReadiness } from "../runtime/report/readiness.ts";
 
 export const healthProtocol = "dstack-cluster-health/1";

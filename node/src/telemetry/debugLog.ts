@@ -7,7 +7,8 @@
  * may quote them.
  */
 import { ClusterError } from "../errors.ts";
-import type { CommandResult, NodeApi } from "../runtime/nodeApi.ts";
+import type { CommandResult } from "../runtime/api/storeAccess.ts";
+import type { NodeApi } from "../runtime/nodeApi.ts";
 import type { Count, Log } from "../runtime/ports.ts";
 import type { CounterName } from "../runtime/report/metrics.ts";
 

@@ -2,7 +2,7 @@
 
 import { findBlockingDisks } from "../consensus/leadership/damagedDisks.ts";
 import { largestOffsetMs } from "../runtime/clock/clusterClock.ts";
-import type { NodeStatus } from "../runtime/nodeApi.ts";
+import type { NodeStatus } from "../runtime/api/status.ts";
 import { getClusterTime, listServiceFailures, type NodeState } from "../runtime/nodeState.ts";
 import { measureAnchorOverdueMs } from "../runtime/report/anchors.ts";
 import { attestedCounts, countMembersOnOtherCode } from "../runtime/report/memberReport.ts";

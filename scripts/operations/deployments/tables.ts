@@ -1,5 +1,5 @@
 /** The tables of `deployment members`, `versions`, `volumes` and `stats`. */
-import type { MemberStatus } from "../../../node/src/runtime/nodeApi.ts";
+import type { MemberStatus } from "../../../node/src/runtime/api/status.ts";
 import type { ReplicaUsage } from "../../../node/src/services/deployments/member/memberApi.ts";
 import { columns } from "../../lib/columns.ts";
 import { diffSpecs, formatDiffLines } from "./diff.ts";

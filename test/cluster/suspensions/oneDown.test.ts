@@ -4,7 +4,7 @@
  */
 import { readFile } from "node:fs/promises";
 import { afterAll, test } from "vitest";
-import type { NodeStatus } from "../../../node/src/runtime/nodeApi.ts";
+import type { NodeStatus } from "../../../node/src/runtime/api/status.ts";
 import { createLayout } from "../../../scripts/clusterAccess/layout.ts";
 import { measureOutages, type OutageResult } from "../../../scripts/lab/bench/outages/measure.ts";
 import { outages } from "../../../scripts/lab/bench/outages/schedule.ts";

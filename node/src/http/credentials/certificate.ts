@@ -11,7 +11,8 @@ import type { X509Certificate } from "node:crypto";
 import { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
-import type { Consistency, NodeApi } from "../../runtime/nodeApi.ts";
+import type { Consistency } from "../../runtime/api/storeAccess.ts";
+import type { NodeApi } from "../../runtime/nodeApi.ts";
 import {
   isEnabled,
   isOutdatedName,

@@ -6,7 +6,7 @@
  * again.
  */
 import { clientWork } from "../../runtime/lib/clientWork.ts";
-import type { StoreAccess } from "../../runtime/nodeApi.ts";
+import type { StoreAccess } from "../../runtime/api/storeAccess.ts";
 import type { Interval } from "../../store/bytes.ts";
 import { changesAfter, hasAllChanges, type Keyspace } from "../../store/keyspace.ts";
 import type { Steps } from "../../store/steps.ts";

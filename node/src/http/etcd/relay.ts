@@ -1,6 +1,6 @@
 /** Forwards a transaction to the leader in the client's encoding, and returns the response in the leader's encoding. */
 
-import type { CommandResult } from "../../runtime/nodeApi.ts";
+import type { CommandResult } from "../../runtime/api/storeAccess.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { type Header, header, type TxnRequest } from "../../stateMachine/etcd/schema.ts";
 import { headerEnd } from "../../stateMachine/etcd/singlePut.ts";

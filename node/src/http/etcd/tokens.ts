@@ -10,7 +10,8 @@
  * A token that was issued for a password does not expire while it is in use (stateMachine/etcd/tokenUses.ts).
  */
 import { createHmac, hash, randomBytes, timingSafeEqual } from "node:crypto";
-import type { Consistency, NodeApi } from "../../runtime/nodeApi.ts";
+import type { Consistency } from "../../runtime/api/storeAccess.ts";
+import type { NodeApi } from "../../runtime/nodeApi.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import {
   haveRolesExpired,

@@ -4,7 +4,7 @@
  */
 
 import { clientWork } from "../../runtime/lib/clientWork.ts";
-import type { StoreAccess } from "../../runtime/nodeApi.ts";
+import type { StoreAccess } from "../../runtime/api/storeAccess.ts";
 import { errors } from "../../stateMachine/etcd/errors.ts";
 import { isUnread, readValues } from "../../stateMachine/etcd/keyValues.ts";
 import type { Lookup } from "../../stateMachine/etcd/rights.ts";

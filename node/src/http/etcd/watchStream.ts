@@ -1,5 +1,5 @@
 /** The state of one client's watch stream, and the operations that its requests and its delivery share. */
-import type { ReadOptions, StoreReader } from "../../runtime/nodeApi.ts";
+import type { ReadOptions, StoreReader } from "../../runtime/api/storeAccess.ts";
 import { create } from "../../stateMachine/etcd/message.ts";
 import type { Lookup } from "../../stateMachine/etcd/rights.ts";
 import {

@@ -2,7 +2,8 @@
 import { ClusterError } from "../../errors.ts";
 import { overloaded } from "../../runtime/calls/calls.ts";
 import { createCommandBudget } from "../../runtime/calls/commandBudget.ts";
-import type { CallCapacity, NodeApi } from "../../runtime/nodeApi.ts";
+import type { CallCapacity } from "../../runtime/api/liveReport.ts";
+import type { NodeApi } from "../../runtime/nodeApi.ts";
 import {
   type CallOutcome,
   type ConcurrencyBounds,

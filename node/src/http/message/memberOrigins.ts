@@ -1,5 +1,6 @@
 /** The origins of the members' consoles. A console sends its requests to another member while its own node is down. */
-import type { LiveReport, NodeApi } from "../../runtime/nodeApi.ts";
+import type { LiveReport } from "../../runtime/api/liveReport.ts";
+import type { NodeApi } from "../../runtime/nodeApi.ts";
 
 /** Any client can cause a check before it is rate-limited, so the report is not made for each request. */
 const cacheMs = 1_000;

@@ -2,7 +2,7 @@
 import type { Context } from "hono";
 import { listKeysWithOption } from "../../framework/command.ts";
 import { overloaded } from "../../runtime/calls/calls.ts";
-import type { LogPage, LogRecord, MayRead } from "../../runtime/nodeApi.ts";
+import type { LogPage, LogRecord, MayRead } from "../../runtime/api/evidence.ts";
 import { toProofJson } from "../../runtime/proofs/proof.ts";
 import { rangeBytesMax } from "../../stateMachine/limits.ts";
 import { isWithin, keyAfter } from "../../store/bytes.ts";

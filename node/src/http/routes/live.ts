@@ -12,7 +12,8 @@ import type { Duplex } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
 import { recordRefusal } from "../../lib/loadLimits.ts";
 import { printable } from "../../runtime/lib/printable.ts";
-import type { LiveReport, NodeApi } from "../../runtime/nodeApi.ts";
+import type { LiveReport } from "../../runtime/api/liveReport.ts";
+import type { NodeApi } from "../../runtime/nodeApi.ts";
 import type { Count } from "../../runtime/ports.ts";
 import { getClientNetwork } from "../clientAddress.ts";
 

@@ -7,7 +7,8 @@ import { type EffectsReport, effectsService } from "../hosting/effectsReport.ts"
 import { clientWork } from "../lib/clientWork.ts";
 import { coalesce } from "../lib/coalesce.ts";
 import { createThrottle } from "../lib/throttle.ts";
-import type { NodeApi, Query } from "../nodeApi.ts";
+import type { NodeApi } from "../nodeApi.ts";
+import type { Query } from "../api/storeAccess.ts";
 import {
   getClusterTime,
   listServiceFailures,

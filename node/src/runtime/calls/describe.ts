@@ -10,7 +10,7 @@ import {
   readSealedValues,
   type SpaceName,
 } from "../../store/writes.ts";
-import type { MayRead } from "../nodeApi.ts";
+import type { MayRead } from "../api/evidence.ts";
 
 /** Longer values are shown by their length, as a page of the log holds a thousand entries. */
 const valueBytesMax = 256;

@@ -11,7 +11,7 @@ import type { Forwarding } from "../../stateMachine/request.ts";
 import type { OnWritesApplied } from "../../stateMachine/stateMachine.ts";
 import type { MakeSalt } from "../../stateMachine/transaction.ts";
 import type { Bytes } from "../../store/bytes.ts";
-import type { CommandResult } from "../nodeApi.ts";
+import type { CommandResult } from "../api/storeAccess.ts";
 import { CallError } from "./calls.ts";
 
 export type ForwardedWrites = {

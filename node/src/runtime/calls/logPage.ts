@@ -5,7 +5,7 @@ import { preventFreeing } from "../../consensus/state/freeable.ts";
 import { entryAt } from "../../consensus/state/log.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
 import { counterKey } from "../../stateMachine/counterKey.ts";
-import type { LogPage, LogRecord, MayRead } from "../nodeApi.ts";
+import type { LogPage, LogRecord, MayRead } from "../api/evidence.ts";
 import { describePayload } from "./describe.ts";
 
 /** A part of the log: at most `limit` entries from index `from` on. */

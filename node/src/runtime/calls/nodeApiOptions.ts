@@ -1,6 +1,7 @@
 /** The options of `createNodeApi`, which it passes on to its parts. */
 
-import type { Attestation, NodeApi } from "../nodeApi.ts";
+import type { Attestation } from "../api/evidence.ts";
+import type { NodeApi } from "../nodeApi.ts";
 import type { NodeState } from "../nodeState.ts";
 import type { Count } from "../ports.ts";
 import type { RecentRefusals } from "./monitorRefusals.ts";

@@ -24,7 +24,7 @@ import { authHandlers } from "../../stateMachine/etcd/authHandlers.ts";
 import { recordTokenUseService } from "../../stateMachine/etcd/tokenUses.ts";
 import type { Request } from "../../stateMachine/request.ts";
 import type { Member } from "../memberTypes.ts";
-import type { CommandResult, ReadOptions } from "../nodeApi.ts";
+import type { CommandResult, ReadOptions } from "../api/storeAccess.ts";
 import { keepAliveCommand } from "./keepAliveBatches.ts";
 
 type Follower = Pick<Member, "runner" | "calls" | "replicated">;

@@ -23,7 +23,7 @@ import {
 } from "../../store/writes.ts";
 import { CallError } from "../calls/calls.ts";
 import { mayKnowAuthor } from "../calls/describe.ts";
-import type { MayRead } from "../nodeApi.ts";
+import type { MayRead } from "../api/evidence.ts";
 import { type Certificates, toPrefixedHex } from "./certificates.ts";
 import type { Receipt } from "./receipt.ts";
 import { createSubtreeCache, type SubtreeHashCache } from "./subtrees.ts";

@@ -1,6 +1,6 @@
 /** Fetches other members' reports for the console, because a browser refuses their attested certificates. */
 import type { MemberId } from "../../consensus/state/ids.ts";
-import type { LiveReport } from "../nodeApi.ts";
+import type { LiveReport } from "../api/liveReport.ts";
 import type { NodeState } from "../nodeState.ts";
 
 /** The name under which other members request the report. */

@@ -1,6 +1,6 @@
 /** The total traffic between this node and all others. */
 
-import type { PeerStatus } from "../nodeApi.ts";
+import type { PeerStatus } from "../api/status.ts";
 import type { MessageTotals } from "../ports.ts";
 
 type TotalsByKind = Readonly<Record<string, MessageTotals>>;

@@ -1,4 +1,4 @@
-import type { Health } from "../nodeApi.ts";
+import type { Health } from "../api/status.ts";
 
 /**
  * The part of a node's health that decides whether clients should use it. It ignores daemons: a fault in a service

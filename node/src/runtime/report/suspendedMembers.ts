@@ -1,6 +1,6 @@
 /** The members that this node's log shows as suspended (protocol.md, section 15). */
 import { listSuspended } from "../../consensus/state/membership.ts";
-import type { SuspendedMember } from "../nodeApi.ts";
+import type { SuspendedMember } from "../api/status.ts";
 import type { NodeState } from "../nodeState.ts";
 
 export function describeSuspended({ member, names }: NodeState): readonly SuspendedMember[] {

@@ -36,7 +36,7 @@ import type { Moment, Store } from "../../store/store.ts";
 import type { CallSignal, ReadIndex } from "../calls/calls.ts";
 import { batched } from "../lib/batched.ts";
 import { coalesce } from "../lib/coalesce.ts";
-import type { CommandResult } from "../nodeApi.ts";
+import type { CommandResult } from "../api/storeAccess.ts";
 import type { LeaseClock } from "./leaseClock.ts";
 import type { Replicated } from "./replicated.ts";
 

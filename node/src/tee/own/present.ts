@@ -5,7 +5,7 @@ import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 import type { SignedCheckpoint } from "../../consensus/checkpoints/checkpoint.ts";
 import type { BootProof, GracePeriods, ProveBoot } from "../../runtime/attestation.ts";
 
-import type { Attestation } from "../../runtime/nodeApi.ts";
+import type { Attestation } from "../../runtime/api/evidence.ts";
 import type { Collateral } from "../collateral/collateral.ts";
 import { type Model, readPck } from "../quote/pck.ts";
 import { parseQuote, QuoteError } from "../quote/quote.ts";

@@ -2,7 +2,7 @@
  * The dashboard, relays, peers and benchmarks as Fog Compute's clients read them. A mixnode is a member that relays
  * oblivious requests, a packet is one such request, and the mesh is the members' channels to each other.
  */
-import type { LiveReport } from "../../../../node/src/runtime/nodeApi.ts";
+import type { LiveReport } from "../../../../node/src/runtime/api/liveReport.ts";
 import type {
   Circuit,
   MemberTraffic,

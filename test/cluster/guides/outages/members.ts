@@ -1,5 +1,5 @@
 /** What the rehearsal's members report about themselves. */
-import type { NodeStatus } from "../../../../node/src/runtime/nodeApi.ts";
+import type { NodeStatus } from "../../../../node/src/runtime/api/status.ts";
 import { get } from "../../../../scripts/clusterAccess/request.ts";
 import { resolveLocalhostNames } from "../../../../scripts/local/rehearsal/localhostNames.ts";
 import {

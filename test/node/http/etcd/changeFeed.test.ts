@@ -5,7 +5,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { fromJson } from "../../../../node/src/http/etcd/json.ts";
 import { watch } from "../../../../node/src/http/etcd/watch.ts";
 import { clientWork } from "../../../../node/src/runtime/lib/clientWork.ts";
-import type { StoreAccess } from "../../../../node/src/runtime/nodeApi.ts";
+import type { StoreAccess } from "../../../../node/src/runtime/api/storeAccess.ts";
 import { type WatchResponse, watchRequest } from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { fixture } from "../fixture.ts";

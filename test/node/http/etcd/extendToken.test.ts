@@ -4,7 +4,7 @@ import { calls } from "../../../../node/src/http/etcd/api.ts";
 import { fromJson } from "../../../../node/src/http/etcd/json.ts";
 import { openStreamHandler, streams } from "../../../../node/src/http/etcd/streams.ts";
 import { identify, issuePasswordlessToken } from "../../../../node/src/http/etcd/tokens.ts";
-import type { StoreAccess } from "../../../../node/src/runtime/nodeApi.ts";
+import type { StoreAccess } from "../../../../node/src/runtime/api/storeAccess.ts";
 import {
   recordTokenUseService,
   tokenUsesMax,

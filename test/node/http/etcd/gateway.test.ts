@@ -4,7 +4,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { term } from "../../../../node/src/consensus/state/ids.ts";
 import { ClusterError } from "../../../../node/src/errors.ts";
 import { httpLimits } from "../../../../node/src/http/server.ts";
-import type { StoreAccess } from "../../../../node/src/runtime/nodeApi.ts";
+import type { StoreAccess } from "../../../../node/src/runtime/api/storeAccess.ts";
 import type { CallFault } from "../../../../node/src/runtime/ports.ts";
 import { createReplicated } from "../../../../node/src/runtime/state/replicated.ts";
 import { EtcdError } from "../../../../node/src/stateMachine/etcd/errors.ts";

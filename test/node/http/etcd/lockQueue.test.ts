@@ -2,7 +2,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import type { StoreAccess } from "../../../../node/src/runtime/nodeApi.ts";
+import type { StoreAccess } from "../../../../node/src/runtime/api/storeAccess.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { seed } from "../../../support/seed.ts";
 import { base64, client } from "./client.ts";

@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
 import { memberId } from "../../../../node/src/consensus/state/ids.ts";
-import type { MemberStatus } from "../../../../node/src/runtime/nodeApi.ts";
+import type { MemberStatus } from "../../../../node/src/runtime/api/status.ts";
 import { toEtcdId } from "../../../../node/src/runtime/report/etcdId.ts";
 import { decodeStore } from "../../../../node/src/store/snapshot.ts";
 import { finish } from "../../../../node/src/store/steps.ts";

@@ -1,7 +1,7 @@
 /** A server in a container of 1 GiB has half of each budget. */
 import { connect } from "node:http2";
 import { expect, onTestFinished, test, vi } from "vitest";
-import type { StoreAccess } from "../../../../node/src/runtime/nodeApi.ts";
+import type { StoreAccess } from "../../../../node/src/runtime/api/storeAccess.ts";
 
 vi.spyOn(process, "constrainedMemory").mockReturnValue(2 ** 30);
 vi.resetModules();

@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { createSharedQuotes } from "../../../../node/src/http/load/sharedQuotes.ts";
 import { combineNonces } from "../../../../node/src/lib/sharedNonce.ts";
-import type { Attestation } from "../../../../node/src/runtime/nodeApi.ts";
+import type { Attestation } from "../../../../node/src/runtime/api/evidence.ts";
 
 const quote = async (nonce: string | null) => ({ reportData: nonce }) as Attestation;
 

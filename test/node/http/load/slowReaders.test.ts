@@ -2,7 +2,8 @@
 import { once } from "node:events";
 import { expect, test } from "vitest";
 import { httpLimits } from "../../../../node/src/http/server.ts";
-import type { LogRecord, NodeApi } from "../../../../node/src/runtime/nodeApi.ts";
+import type { LogRecord } from "../../../../node/src/runtime/api/evidence.ts";
+import type { NodeApi } from "../../../../node/src/runtime/nodeApi.ts";
 import { createBlockingService, increment, nextResponse, readUntilClosed, start } from "../wire.ts";
 
 const readLog = "GET /log HTTP/1.1\r\nhost: node\r\n\r\n";

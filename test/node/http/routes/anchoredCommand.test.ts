@@ -4,7 +4,7 @@ import { term } from "../../../../node/src/consensus/state/ids.ts";
 import { service } from "../../../../node/src/framework/service.ts";
 import { createApp } from "../../../../node/src/http/app.ts";
 import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
-import type { CommandResult } from "../../../../node/src/runtime/nodeApi.ts";
+import type { CommandResult } from "../../../../node/src/runtime/api/storeAccess.ts";
 import { EtcdError } from "../../../../node/src/stateMachine/etcd/errors.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { fixture } from "../fixture.ts";

@@ -6,7 +6,7 @@ import {
   consolePageResponse,
   wantsPage,
 } from "../../../../node/src/http/routes/console.ts";
-import type { LiveReport } from "../../../../node/src/runtime/nodeApi.ts";
+import type { LiveReport } from "../../../../node/src/runtime/api/liveReport.ts";
 
 const folder = join(import.meta.dirname, "../../../../node/src/console");
 const names = globSync("*", { cwd: folder });

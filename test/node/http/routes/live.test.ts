@@ -12,7 +12,7 @@ import {
 } from "../../../../node/src/http/routes/live.ts";
 import { type HttpOptions, httpLimits, startHttp } from "../../../../node/src/http/server.ts";
 import { createNodeApi } from "../../../../node/src/runtime/calls/createNodeApi.ts";
-import type { LiveReport } from "../../../../node/src/runtime/nodeApi.ts";
+import type { LiveReport } from "../../../../node/src/runtime/api/liveReport.ts";
 import { newNodeState } from "../../../../node/src/runtime/nodeState.ts";
 import { certifyClient } from "../../../../node/src/transport/certificate.ts";
 import { recordingCount, recordingLog } from "../../../support/recorders.ts";

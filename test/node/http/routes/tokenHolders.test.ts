@@ -1,7 +1,7 @@
 import * as AbiParameters from "ox/AbiParameters";
 import { expect, test } from "vitest";
 import { createTokenHolders } from "../../../../node/src/http/routes/tokenHolders.ts";
-import type { LiveReport } from "../../../../node/src/runtime/nodeApi.ts";
+import type { LiveReport } from "../../../../node/src/runtime/api/liveReport.ts";
 
 const toAddress = (digit: string) => `0x${digit.repeat(40)}` as const;
 

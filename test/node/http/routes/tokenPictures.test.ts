@@ -1,7 +1,7 @@
 import * as AbiParameters from "ox/AbiParameters";
 import { expect, test } from "vitest";
 import { createTokenPictures } from "../../../../node/src/http/routes/tokenPictures.ts";
-import type { LiveReport } from "../../../../node/src/runtime/nodeApi.ts";
+import type { LiveReport } from "../../../../node/src/runtime/api/liveReport.ts";
 
 const picture = `data:image/svg+xml;base64,${btoa("<svg/>")}`;
 const encodeUri = (uri: string) => AbiParameters.encode([{ type: "string" }], [uri]);

@@ -4,7 +4,7 @@ import { get } from "node:http";
 import { createServer } from "node:https";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import type { MemberStatus } from "../../../../node/src/runtime/nodeApi.ts";
+import type { MemberStatus } from "../../../../node/src/runtime/api/status.ts";
 import { realAdapters } from "../../../../node/src/startup/adapters.ts";
 import { exitBadConfiguration } from "../../../../node/src/startup/startFailure.ts";
 import { verifySignatures } from "../../../../node/src/tee/quote/quoteSignatures.ts";

@@ -1,7 +1,7 @@
 /** How a node reads the chain and pays there. The variables of the chain's adapter are tested on a real chain. */
 import { afterAll, expect, test } from "vitest";
 import { livePath } from "../../../../node/src/http/routes/live.ts";
-import type { LiveReport } from "../../../../node/src/runtime/nodeApi.ts";
+import type { LiveReport } from "../../../../node/src/runtime/api/liveReport.ts";
 import { realAdapters } from "../../../../node/src/startup/adapters.ts";
 import { startAnvil } from "../../../support/anvil.ts";
 import { deployMembership } from "../../../support/membership.ts";

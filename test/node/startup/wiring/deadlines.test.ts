@@ -1,6 +1,6 @@
 /** What running nodes do and report while a grace period runs out. The test skips the time. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import type { MemberStatus } from "../../../../node/src/runtime/nodeApi.ts";
+import type { MemberStatus } from "../../../../node/src/runtime/api/status.ts";
 import { verifySignatures } from "../../../../node/src/tee/quote/quoteSignatures.ts";
 import { admit } from "../../../../scripts/clusterAccess/admit.ts";
 import { UnavailableError } from "../../../../scripts/clusterAccess/request.ts";

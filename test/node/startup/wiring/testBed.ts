@@ -10,7 +10,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { readConfig } from "../../../../node/src/config/config.ts";
 import type { Schema } from "../../../../node/src/config/schema.ts";
-import type { NodeStatus } from "../../../../node/src/runtime/nodeApi.ts";
+import type { NodeStatus } from "../../../../node/src/runtime/api/status.ts";
 import { startNode } from "../../../../node/src/startNode.ts";
 import { type Adapters, realAdapters } from "../../../../node/src/startup/adapters.ts";
 import { readFiles } from "../../../../node/src/startup/configuredFiles.ts";

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { unreachable } from "../../../../node/src/chain/errors.ts";
 import { memberId } from "../../../../node/src/consensus/state/ids.ts";
 import type { Admission } from "../../../../node/src/runtime/attestation.ts";
-import type { Attestation } from "../../../../node/src/runtime/nodeApi.ts";
+import type { Attestation } from "../../../../node/src/runtime/api/evidence.ts";
 import type { Collateral } from "../../../../node/src/tee/collateral/collateral.ts";
 import type { Enclave } from "../../../../node/src/tee/own/enclave.ts";
 import { createPresenter } from "../../../../node/src/tee/own/present.ts";
