@@ -19,12 +19,8 @@ import { hasPrivateFields } from "./privateTables.ts";
 import { readRecoveryOffset, withRecovery } from "./recovery.ts";
 import type { Effect, Timer } from "./service.ts";
 import { toEndedSignInsKey } from "./signIns.ts";
-import {
-  createTableAccessor,
-  createValueAccessor,
-  fieldKey,
-  type WritableCells,
-} from "./tables.ts";
+import { createTableAccessor, createValueAccessor } from "./accessors.ts";
+import { fieldKey, type WritableCells } from "./tables.ts";
 import { compareWithLayout } from "./versions.ts";
 
 export type CaughtFailure = { readonly what: string; readonly error: unknown };

@@ -37,13 +37,9 @@ import {
   walkList,
 } from "./pages.ts";
 import { refuse, TemporaryRefusal } from "./refusal.ts";
-import {
-  createTableAccessor,
-  type Field,
-  parseRowId,
-  readRow,
-  type WritableCells,
-} from "./tables.ts";
+import { createTableAccessor } from "./accessors.ts";
+import { type Field, parseRowId, type WritableCells } from "./tables.ts";
+import { readRow } from "./storedRows.ts";
 
 type Definition = {
   readonly name: string;

@@ -6,7 +6,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { type At, type Served, z } from "../../../framework/service.ts";
-import { tryParseJson } from "../../../framework/tables.ts";
+import { tryParseJson } from "../../../framework/storedRows.ts";
 import { parseInput } from "../../../framework/validation.ts";
 import { deriveEnvKey, openEnv, sealedSchema } from "../../sealedEnv.ts";
 import { deploymentName } from "../spec.ts";
