@@ -5,10 +5,10 @@
  * `src/console/`, because the node serves everything in that folder.
  */
 import type { CallsOf, Declared, ResultOf, RoutesOf } from "../client/callTypes.ts";
-import type { EffectsReport } from "../src/runtime/hosting/effectsReport.ts";
-import type { LiveReport } from "../src/runtime/api/liveReport.ts";
 import type { LogRecord } from "../src/runtime/api/evidence.ts";
+import type { LiveReport } from "../src/runtime/api/liveReport.ts";
 import type { MemberStatus, NodeStatus, PeerLink } from "../src/runtime/api/status.ts";
+import type { EffectsReport } from "../src/runtime/hosting/effectsReport.ts";
 import type { benchmark } from "../src/services/benchmark/index.ts";
 import type { deployments } from "../src/services/deployments/index.ts";
 import type { governance } from "../src/services/governance/index.ts";

@@ -4,8 +4,8 @@ import { term } from "../../node/src/consensus/state/ids.ts";
 import type { AnyService } from "../../node/src/framework/anyService.ts";
 import { createHandlers } from "../../node/src/framework/command.ts";
 import type { Host } from "../../node/src/framework/commandTypes.ts";
-import { CallError } from "../../node/src/runtime/calls/calls.ts";
 import type { StoreAccess } from "../../node/src/runtime/api/storeAccess.ts";
+import { CallError } from "../../node/src/runtime/calls/calls.ts";
 import { measureStoreSize } from "../../node/src/runtime/state/replicated.ts";
 import { aliases, services } from "../../node/src/services/registry.ts";
 import {

@@ -3,7 +3,17 @@ import { type Bytes, type Interval, keyAfter, prefixInterval } from "../store/by
 import { requireKnownOptions } from "./knownOptions.ts";
 import { type List, pageOptionNames, parseOrder, type Range, readPage } from "./pages.ts";
 import { readRow, writeRow } from "./storedRows.ts";
-import { type Cells, type Field, type KeyValue, parseRowId, toOwnerPrefix, toRowKey, type WritableCells, type WritableSingle, type WritableTableRows } from "./tables.ts";
+import {
+  type Cells,
+  type Field,
+  type KeyValue,
+  parseRowId,
+  toOwnerPrefix,
+  toRowKey,
+  type WritableCells,
+  type WritableSingle,
+  type WritableTableRows,
+} from "./tables.ts";
 
 const rowsPerPage = 256;
 const noIndexes = Object.freeze({});

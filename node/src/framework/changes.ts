@@ -12,8 +12,8 @@ import { valueSize } from "../store/storedValues.ts";
 import type { Version } from "../store/version.ts";
 import type { AnyService } from "./anyService.ts";
 import type { Change, ChangeCursor, Changed } from "./changeTypes.ts";
-import { type Fields, fieldKey, parseRowId } from "./tables.ts";
 import { readRow } from "./storedRows.ts";
+import { type Fields, fieldKey, parseRowId } from "./tables.ts";
 
 /** The store, and in `at` the revisions at which it is read. */
 export type StoreView = { readonly store: Store; readonly at: Moment };

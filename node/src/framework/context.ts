@@ -6,6 +6,7 @@
 import { readSequence, type Transaction } from "../stateMachine/transaction.ts";
 import { type Bytes, singleKey, toBytes } from "../store/bytes.ts";
 import type { Store } from "../store/store.ts";
+import { createTableAccessor, createValueAccessor } from "./accessors.ts";
 import type { AnyService } from "./anyService.ts";
 import { chooseTimerSuffix, readFiredMs } from "./chainTimers.ts";
 import type { Host } from "./commandTypes.ts";
@@ -19,7 +20,6 @@ import { hasPrivateFields } from "./privateTables.ts";
 import { readRecoveryOffset, withRecovery } from "./recovery.ts";
 import type { Effect, Timer } from "./service.ts";
 import { toEndedSignInsKey } from "./signIns.ts";
-import { createTableAccessor, createValueAccessor } from "./accessors.ts";
 import { fieldKey, type WritableCells } from "./tables.ts";
 import { compareWithLayout } from "./versions.ts";
 

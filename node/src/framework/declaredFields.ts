@@ -16,8 +16,8 @@ import type { AnyService } from "./anyService.ts";
 import { listInnerSchemas } from "./builder.ts";
 import { snakeCase } from "./fieldNames.ts";
 import { TemporaryRefusal } from "./refusal.ts";
-import { fieldKey, type WritableCells } from "./tables.ts";
 import { readRow, tryParseJson } from "./storedRows.ts";
+import { fieldKey, type WritableCells } from "./tables.ts";
 
 type Schema = z.core.$ZodType;
 

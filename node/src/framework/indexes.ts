@@ -23,6 +23,7 @@ import {
   updateIndex,
 } from "../store/tableIndex.ts";
 import type { Version } from "../store/version.ts";
+import { createTableAccessor } from "./accessors.ts";
 import { listPaths } from "./declaredFields.ts";
 import { encodeIndexValue } from "./indexKeys.ts";
 import type { Index } from "./indexTypes.ts";
@@ -37,9 +38,8 @@ import {
   walkList,
 } from "./pages.ts";
 import { refuse, TemporaryRefusal } from "./refusal.ts";
-import { createTableAccessor } from "./accessors.ts";
-import { type Field, parseRowId, type WritableCells } from "./tables.ts";
 import { readRow } from "./storedRows.ts";
+import { type Field, parseRowId, type WritableCells } from "./tables.ts";
 
 type Definition = {
   readonly name: string;

@@ -13,8 +13,8 @@
  * These connections count as idle, so a full server may close them.
  */
 import type { Socket } from "node:net";
-import { clientWork } from "../runtime/lib/clientWork.ts";
 import type { Health } from "../runtime/api/status.ts";
+import { clientWork } from "../runtime/lib/clientWork.ts";
 import { toReadiness } from "../runtime/report/readiness.ts";
 
 export const healthProtocol = "dstack-cluster-health/1";

@@ -1,6 +1,8 @@
 /** A node's API for clients. The HTTP adapter serves it; tests call it directly. */
 import type { MemberId } from "../consensus/state/ids.ts";
 import type { AnyService } from "../framework/anyService.ts";
+import type { Request } from "../stateMachine/request.ts";
+import type { Bytes } from "../store/bytes.ts";
 import type { AdmitAnchoredCall } from "./anchoring/types.ts";
 import type { Attestation, LogPage, MayRead } from "./api/evidence.ts";
 import type { LiveReport } from "./api/liveReport.ts";
@@ -17,8 +19,6 @@ import type { Receipt } from "./proofs/receipt.ts";
 import type { ChannelsHealth } from "./report/channelsHealth.ts";
 import type { DependencyStatus } from "./report/dependencies.ts";
 import type { FilesHealth } from "./report/filesHealth.ts";
-import type { Request } from "../stateMachine/request.ts";
-import type { Bytes } from "../store/bytes.ts";
 
 /**
  * Calls reject with a ClusterError that holds a CallFault; `receipt` also with a ReceiptFault, and `proof` with a

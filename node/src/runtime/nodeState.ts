@@ -2,6 +2,7 @@
 import type { BootKey, MemberId } from "../consensus/state/ids.ts";
 import type { CallContract } from "../lib/walletSignature.ts";
 import type { AdmitAnchoredCall } from "./anchoring/types.ts";
+import type { Attestation } from "./api/evidence.ts";
 import type { Verdicts } from "./attestation.ts";
 import { CallError } from "./calls/calls.ts";
 import type { Mandates } from "./contract/mandates.ts";
@@ -11,7 +12,6 @@ import type { DaemonName } from "./hosting/daemons.ts";
 import { type RecentExceptions, type ServiceFailure, trackExceptions } from "./hosting/failures.ts";
 import type { MemberServices } from "./hosting/memberServices.ts";
 import type { Member } from "./memberTypes.ts";
-import type { Attestation } from "./api/evidence.ts";
 import type { NodeApi } from "./nodeApi.ts";
 import type { Count, Transaction } from "./ports.ts";
 import type { Deadline } from "./report/deadlines.ts";

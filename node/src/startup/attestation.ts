@@ -1,10 +1,10 @@
 import type { ClusterChain } from "../chain/chain.ts";
 import { ChainError } from "../chain/errors.ts";
+import type { Attestation } from "../runtime/api/evidence.ts";
 import type { AdmittedWorkload, VerifyWorkload } from "../runtime/attestation.ts";
 import { CallError } from "../runtime/calls/calls.ts";
 import type { WorkloadReads } from "../runtime/contract/workloadReads.ts";
 import type { Member } from "../runtime/memberTypes.ts";
-import type { Attestation } from "../runtime/api/evidence.ts";
 import type { NodeApi } from "../runtime/nodeApi.ts";
 import {
   canReadChain,

@@ -1,8 +1,8 @@
 /** Metrics about the node's part in the cluster, and about its calls in progress. */
 
 import { findBlockingDisks } from "../consensus/leadership/damagedDisks.ts";
-import { largestOffsetMs } from "../runtime/clock/clusterClock.ts";
 import type { NodeStatus } from "../runtime/api/status.ts";
+import { largestOffsetMs } from "../runtime/clock/clusterClock.ts";
 import { getClusterTime, listServiceFailures, type NodeState } from "../runtime/nodeState.ts";
 import { measureAnchorOverdueMs } from "../runtime/report/anchors.ts";
 import { attestedCounts, countMembersOnOtherCode } from "../runtime/report/memberReport.ts";

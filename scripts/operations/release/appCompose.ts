@@ -178,7 +178,8 @@ export function renderAppCompose(template: Uint8Array, values: ClusterValues): s
   const text = variables.reduce(withValue, withMemoryLimit(String(before), limit));
   const { DOCKER_SOCKET: socket = "" } = values;
   const textWithPorts = listOptionalPorts(values).reduce(withPort, text);
-  const textWithEngine = socket === "" ? textWithPorts : withMount(textWithPorts, "/var/run/docker.sock");
+  const textWithEngine =
+    socket === "" ? textWithPorts : withMount(textWithPorts, "/var/run/docker.sock");
   const docker_compose_file = withHealthMount(textWithEngine, values);
   return serializeAppCompose({ ...content, docker_compose_file, ...buildGatewaySettings(values) });
 }

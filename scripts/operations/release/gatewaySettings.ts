@@ -8,10 +8,11 @@
  *
  * @see https://github.com/Dstack-TEE/dstack, docs/app-health-checks.md and `PortPolicy` in dstack-types
  */
-import { withMount } from "./templateEdits.ts";
+
 import { z } from "zod";
 import type { Config } from "../../../node/src/config/config.ts";
 import { createNetworkMatcher } from "../../../node/src/runtime/network/addresses.ts";
+import { withMount } from "./templateEdits.ts";
 
 type Values = Readonly<Record<string, string>>;
 

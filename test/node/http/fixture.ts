@@ -5,11 +5,11 @@
 import { bootKey, memberId } from "../../../node/src/consensus/state/ids.ts";
 import { ClusterError } from "../../../node/src/errors.ts";
 import type { AppOptions } from "../../../node/src/http/routes/endpoint.ts";
-import { CallError, withCallFaults } from "../../../node/src/runtime/calls/calls.ts";
 import type { Attestation } from "../../../node/src/runtime/api/evidence.ts";
 import type { LiveReport } from "../../../node/src/runtime/api/liveReport.ts";
-import type { NodeApi } from "../../../node/src/runtime/nodeApi.ts";
 import type { NodeStatus } from "../../../node/src/runtime/api/status.ts";
+import { CallError, withCallFaults } from "../../../node/src/runtime/calls/calls.ts";
+import type { NodeApi } from "../../../node/src/runtime/nodeApi.ts";
 import type { CallFault, Log } from "../../../node/src/runtime/ports.ts";
 import type { SignedStateProof } from "../../../node/src/runtime/proofs/proof.ts";
 import type { ProofFault } from "../../../node/src/runtime/proofs/proofs.ts";

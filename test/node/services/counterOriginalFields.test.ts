@@ -1,9 +1,9 @@
 /** The fields that clients of the original Python counter read. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createApp } from "../../../node/src/http/app.ts";
-import { CallError } from "../../../node/src/runtime/calls/calls.ts";
-import type { Consistency } from "../../../node/src/runtime/api/storeAccess.ts";
 import type { LogRecord } from "../../../node/src/runtime/api/evidence.ts";
+import type { Consistency } from "../../../node/src/runtime/api/storeAccess.ts";
+import { CallError } from "../../../node/src/runtime/calls/calls.ts";
 import type { NodeApi } from "../../../node/src/runtime/nodeApi.ts";
 import { loadBuiltIn, noExternalSystems } from "../../../node/src/services/load.ts";
 import { loneStore } from "../../support/loneStore.ts";

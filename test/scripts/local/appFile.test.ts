@@ -42,7 +42,9 @@ test.each([
   ["[RPC_KEYS=a$$b]", "a$b"],
   ["[RPC_KEYS=]", ""],
 ])("the environment %s gives the sidecar the keys '%s'", (environment, keys) => {
-  expect(read(`store: { ${sound}, command: [--attest], environment: ${environment} }`).rpcKeys).toBe(keys);
+  expect(
+    read(`store: { ${sound}, command: [--attest], environment: ${environment} }`).rpcKeys,
+  ).toBe(keys);
 });
 
 test.each([
@@ -69,7 +71,10 @@ test.each([
   ["entrypoint: [$PROGRAM], environment: [NODE_OPTIONS]", ["a's entrypoint", "a's NODE_OPTIONS"]],
   ["}, b: { image: $IMAGE, command: $COMMAND", ["b's image", "b's command"]],
   ["}, b: { image: 'b:latest'", ["b's image"]],
-  ["healthcheck: { test: $CHECK }, }, b: { image: b@sha256:00, volumes: ['$CODE:/app']", ["a's healthcheck", "b's volumes"]],
+  [
+    "healthcheck: { test: $CHECK }, }, b: { image: b@sha256:00, volumes: ['$CODE:/app']",
+    ["a's healthcheck", "b's volumes"],
+  ],
   ["post_start: [{ command: $HOOK }], env_file: a.env", ["a's post_start", "a's env_file"]],
   ["healthcheck: { test: $$CHECK }, ports: ['$PORT:80']", []],
 ])("the file with %s is refused for %j", (fields, open) => {

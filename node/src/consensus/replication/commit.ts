@@ -5,7 +5,7 @@
 
 import { onCheckpointsCommitted } from "../checkpoints/checkpointSignatures.ts";
 import type { WriteCommitted } from "../input.ts";
-import { isBehindLogLeft, recordInherited } from "../state/forks.ts";
+import { recordInherited } from "../state/forks.ts";
 import { positionAt, sliceEntries } from "../state/log.ts";
 import { dropReplacedRosters } from "../state/membership.ts";
 import { andThen, emit, type Replica, type Step, stay } from "../state/replica.ts";

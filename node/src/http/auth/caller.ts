@@ -2,9 +2,9 @@
 import { TLSSocket } from "node:tls";
 import type { AnyService } from "../../framework/anyService.ts";
 import { hasPrivateFields } from "../../framework/privateTables.ts";
-import { CallError } from "../../runtime/calls/calls.ts";
-import type { Consistency } from "../../runtime/api/storeAccess.ts";
 import type { MayRead } from "../../runtime/api/evidence.ts";
+import type { Consistency } from "../../runtime/api/storeAccess.ts";
+import { CallError } from "../../runtime/calls/calls.ts";
 import type { NodeApi } from "../../runtime/nodeApi.ts";
 import { codes, EtcdError, findStatusCode, isDenial } from "../../stateMachine/etcd/errors.ts";
 import { leasePrefix } from "../../stateMachine/etcd/leases.ts";

@@ -13,6 +13,7 @@
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 import * as PersonalMessage from "ox/PersonalMessage";
 import { getErrorMessage, quoted } from "../../errors.ts";
+import { recordRefusal } from "../../lib/loadLimits.ts";
 import { formatSignInText } from "../../lib/signInText.ts";
 import {
   type CallContract,
@@ -20,7 +21,6 @@ import {
   verifyContractSignature,
 } from "../../lib/walletSignature.ts";
 import { CallError, createOverloadError } from "../../runtime/calls/calls.ts";
-import { recordRefusal } from "../../lib/loadLimits.ts";
 import type { NodeApi } from "../../runtime/nodeApi.ts";
 import { isAnyVersionUser } from "../../stateMachine/etcd/anyVersion.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";

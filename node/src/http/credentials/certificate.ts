@@ -10,8 +10,8 @@
 import type { X509Certificate } from "node:crypto";
 import { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
-import { clientWork } from "../../runtime/lib/clientWork.ts";
 import type { Consistency } from "../../runtime/api/storeAccess.ts";
+import { clientWork } from "../../runtime/lib/clientWork.ts";
 import type { NodeApi } from "../../runtime/nodeApi.ts";
 import {
   isEnabled,

@@ -5,8 +5,9 @@
  * changes cost it nothing. A reader that falls behind leaves the feed, and reads the store's history until it can join
  * again.
  */
-import { clientWork } from "../../runtime/lib/clientWork.ts";
+
 import type { StoreAccess } from "../../runtime/api/storeAccess.ts";
+import { clientWork } from "../../runtime/lib/clientWork.ts";
 import type { Interval } from "../../store/bytes.ts";
 import { changesAfter, hasAllChanges, type Keyspace } from "../../store/keyspace.ts";
 import type { Steps } from "../../store/steps.ts";

@@ -7,8 +7,8 @@
  * disconnected too, once it has had its memory for five minutes.
  */
 
-import { sizeBudget } from "../../lib/memoryLimit.ts";
 import { recordRefusal } from "../../lib/loadLimits.ts";
+import { sizeBudget } from "../../lib/memoryLimit.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { measureKeyValues } from "../../stateMachine/etcd/keyValues.ts";
 import { largeResponseBytes } from "../../stateMachine/etcd/range.ts";

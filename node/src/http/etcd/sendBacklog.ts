@@ -6,8 +6,8 @@
  */
 
 import type { ServerResponse } from "node:http";
-import { sizeBudget } from "../../lib/memoryLimit.ts";
 import { type LoadLimit, recordRefusal } from "../../lib/loadLimits.ts";
+import { sizeBudget } from "../../lib/memoryLimit.ts";
 import { toClientNetwork } from "../../runtime/network/addresses.ts";
 import { getRemoteAddress } from "../../runtime/network/proxyProtocol.ts";
 

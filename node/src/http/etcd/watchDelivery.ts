@@ -3,8 +3,8 @@
  * response per watch.
  */
 
-import { clientWork } from "../../runtime/lib/clientWork.ts";
 import type { StoreAccess } from "../../runtime/api/storeAccess.ts";
+import { clientWork } from "../../runtime/lib/clientWork.ts";
 import { errors } from "../../stateMachine/etcd/errors.ts";
 import { isUnread, readValues } from "../../stateMachine/etcd/keyValues.ts";
 import type { Lookup } from "../../stateMachine/etcd/rights.ts";

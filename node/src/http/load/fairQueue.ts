@@ -6,8 +6,8 @@
  * not block later requests.
  */
 
-import { overloaded } from "../../runtime/calls/calls.ts";
 import type { LoadLimit } from "../../lib/loadLimits.ts";
+import { overloaded } from "../../runtime/calls/calls.ts";
 import { createRoundRobin } from "./roundRobin.ts";
 
 export type Requester = {

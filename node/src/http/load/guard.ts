@@ -1,8 +1,8 @@
 /** Admission control: admits only as many client calls as the service can handle without long queues. */
 import { ClusterError } from "../../errors.ts";
+import type { CallCapacity } from "../../runtime/api/liveReport.ts";
 import { overloaded } from "../../runtime/calls/calls.ts";
 import { createCommandBudget } from "../../runtime/calls/commandBudget.ts";
-import type { CallCapacity } from "../../runtime/api/liveReport.ts";
 import type { NodeApi } from "../../runtime/nodeApi.ts";
 import {
   type CallOutcome,

@@ -5,8 +5,8 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { createFairLimiter } from "../../framework/fairLimiter.ts";
 import { combineNonces, sharedNoncesMax } from "../../lib/sharedNonce.ts";
-import { overloaded } from "../../runtime/calls/calls.ts";
 import type { Attestation } from "../../runtime/api/evidence.ts";
+import { overloaded } from "../../runtime/calls/calls.ts";
 import type { NodeApi } from "../../runtime/nodeApi.ts";
 
 type SharedAttestation = Attestation & { readonly nonces: readonly string[] };

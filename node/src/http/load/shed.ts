@@ -2,8 +2,8 @@
 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { AnyService } from "../../framework/anyService.ts";
-import { createOverloadError } from "../../runtime/calls/calls.ts";
 import { describeLimit, recordRefusal } from "../../lib/loadLimits.ts";
+import { createOverloadError } from "../../runtime/calls/calls.ts";
 import type { Count } from "../../runtime/ports.ts";
 import { problemResponse } from "../message/problem.ts";
 import { writeResponse } from "../message/requestId.ts";

@@ -2,9 +2,9 @@
 import type { AddedFieldsContext, RespondingNode } from "../../framework/addedFields.ts";
 import type { AnyService } from "../../framework/anyService.ts";
 import { executeQuery } from "../../framework/query.ts";
+import type { NodeStatus } from "../../runtime/api/status.ts";
 import { runWithServiceDeadline } from "../../runtime/hosting/serviceHost.ts";
 import type { NodeApi } from "../../runtime/nodeApi.ts";
-import type { NodeStatus } from "../../runtime/api/status.ts";
 import { identify, type RequestCredentials } from "../etcd/tokens.ts";
 import { type HttpResponse, jsonResponse } from "../message/response.ts";
 

@@ -6,8 +6,8 @@
 import { readResult } from "../../framework/command.ts";
 import { anchoredCallMsMax } from "../../runtime/anchoring/options.ts";
 import type { AnchoredRequest } from "../../runtime/anchoring/types.ts";
-import { CallError, type CallSignal } from "../../runtime/calls/calls.ts";
 import type { CommandResult } from "../../runtime/api/storeAccess.ts";
+import { CallError, type CallSignal } from "../../runtime/calls/calls.ts";
 import type { NodeApi } from "../../runtime/nodeApi.ts";
 import type { Count } from "../../runtime/ports.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";

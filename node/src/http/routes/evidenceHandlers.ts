@@ -1,8 +1,8 @@
 /** The handlers of the routes with which a client audits the cluster: `/log`, `/receipts`, `/proof` and `/attestation`. */
 import type { Context } from "hono";
 import { listKeysWithOption } from "../../framework/command.ts";
-import { overloaded } from "../../runtime/calls/calls.ts";
 import type { LogPage, LogRecord, MayRead } from "../../runtime/api/evidence.ts";
+import { overloaded } from "../../runtime/calls/calls.ts";
 import { toProofJson } from "../../runtime/proofs/proof.ts";
 import { rangeBytesMax } from "../../stateMachine/limits.ts";
 import { isWithin, keyAfter } from "../../store/bytes.ts";

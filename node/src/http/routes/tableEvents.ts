@@ -1,6 +1,7 @@
 /** Encodes rows as server-sent events. A member's streams share the bytes, so a row is encoded once for all of them. */
-import { parseRowId } from "../../framework/tables.ts";
+
 import { readRow } from "../../framework/storedRows.ts";
+import { parseRowId } from "../../framework/tables.ts";
 import { measureRow } from "../../framework/watch.ts";
 import type { Selection } from "../../framework/watchedTable.ts";
 import { sizeBudget } from "../../lib/memoryLimit.ts";

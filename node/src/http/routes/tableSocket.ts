@@ -8,8 +8,8 @@
 import { type IncomingMessage, STATUS_CODES } from "node:http";
 import type { Duplex } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
-import { sizeBudget } from "../../lib/memoryLimit.ts";
 import { recordRefusal } from "../../lib/loadLimits.ts";
+import { sizeBudget } from "../../lib/memoryLimit.ts";
 import { getClientNetwork } from "../clientAddress.ts";
 
 /** Maximum number of unsent bytes, for all streams together. */

@@ -1,8 +1,8 @@
 /** What an auditor gets from a node: entries of its log, and its attestation. */
 import type { SignedCheckpoint } from "../../consensus/checkpoints/checkpoint.ts";
-import type { BootProof, GracePeriods } from "../attestation.ts";
 import type { Interval } from "../../store/bytes.ts";
 import type { SpaceName } from "../../store/writes.ts";
+import type { BootProof, GracePeriods } from "../attestation.ts";
 
 export type LogRecord = {
   readonly index: number;

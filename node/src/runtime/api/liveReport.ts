@@ -1,10 +1,11 @@
 /** The report that the console and `doctor` read from each member. */
-import type { Health, MemberStatus, NodeStatus, PeerLink } from "./status.ts";
+
 import type { RecentRefusals } from "../calls/monitorRefusals.ts";
 import type { MandateStart } from "../contract/mandates.ts";
 import type { FailingEffects, ServiceFailure } from "../hosting/failures.ts";
 import type { ElectionEvent } from "../report/electionLog.ts";
 import type { Timings } from "../report/timings.ts";
+import type { Health, MemberStatus, NodeStatus, PeerLink } from "./status.ts";
 
 export type LiveReport = {
   /** When the report was made: milliseconds since the Unix epoch, by this node's clock. */

@@ -1,11 +1,11 @@
 /** What a node reports about itself, the other members and its health. */
 import type { Election } from "../../consensus/message.ts";
 import type { BootKey, MemberId } from "../../consensus/state/ids.ts";
+import type { LastBackup } from "../../stateMachine/backup/lastBackup.ts";
 import type { PeerTraffic } from "../ports.ts";
 import type { Deadline } from "../report/deadlines.ts";
 import type { Outage } from "../report/dependencies.ts";
 import type { OsMismatch } from "../report/osMismatch.ts";
-import type { LastBackup } from "../../stateMachine/backup/lastBackup.ts";
 
 export type Role = "leader" | "follower" | "recovering" | "pending" | "unregistered";
 

@@ -1,7 +1,7 @@
 /** Refuses a backup that does not fit into this cluster. */
 import { addRestoreMargin } from "../../stateMachine/quota.ts";
-import { CallError } from "../calls/calls.ts";
 import type { StoreSize } from "../api/storeAccess.ts";
+import { CallError } from "../calls/calls.ts";
 
 const mebibyte = 1_048_576;
 

@@ -3,12 +3,12 @@
 import { readRecoveryOffset } from "../../framework/recovery.ts";
 import { readIndexOffset } from "../../stateMachine/backup/progress.ts";
 import type { AnchoredCall, AnchoredRequest } from "../anchoring/types.ts";
+import type { Query } from "../api/storeAccess.ts";
 import { type EffectsReport, effectsService } from "../hosting/effectsReport.ts";
 import { clientWork } from "../lib/clientWork.ts";
 import { coalesce } from "../lib/coalesce.ts";
 import { createThrottle } from "../lib/throttle.ts";
 import type { NodeApi } from "../nodeApi.ts";
-import type { Query } from "../api/storeAccess.ts";
 import {
   getClusterTime,
   listServiceFailures,

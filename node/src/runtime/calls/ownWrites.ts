@@ -23,8 +23,8 @@ import { readIndexOffset } from "../../stateMachine/backup/progress.ts";
 import { authHandlers } from "../../stateMachine/etcd/authHandlers.ts";
 import { recordTokenUseService } from "../../stateMachine/etcd/tokenUses.ts";
 import type { Request } from "../../stateMachine/request.ts";
-import type { Member } from "../memberTypes.ts";
 import type { CommandResult, ReadOptions } from "../api/storeAccess.ts";
+import type { Member } from "../memberTypes.ts";
 import { keepAliveCommand } from "./keepAliveBatches.ts";
 
 type Follower = Pick<Member, "runner" | "calls" | "replicated">;

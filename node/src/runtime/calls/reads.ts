@@ -2,8 +2,8 @@
 import { termToConfirm } from "../../consensus/replication/reads.ts";
 import type { ReadPoint } from "../../framework/service.ts";
 import { progressKey, restoringReason } from "../../stateMachine/backup/progress.ts";
-import type { Member } from "../memberTypes.ts";
 import type { Consistency, Query } from "../api/storeAccess.ts";
+import type { Member } from "../memberTypes.ts";
 import { requireCaughtUp, requireMember, unavailableError } from "./availability.ts";
 import type { ReadIndex } from "./calls.ts";
 import { leads } from "./currentLeader.ts";

@@ -21,9 +21,9 @@ import {
   type OpenWrite,
   withoutValues,
 } from "../../store/writes.ts";
+import type { MayRead } from "../api/evidence.ts";
 import { CallError } from "../calls/calls.ts";
 import { mayKnowAuthor } from "../calls/describe.ts";
-import type { MayRead } from "../api/evidence.ts";
 import { type Certificates, toPrefixedHex } from "./certificates.ts";
 import type { Receipt } from "./receipt.ts";
 import { createSubtreeCache, type SubtreeHashCache } from "./subtrees.ts";

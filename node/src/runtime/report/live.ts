@@ -4,9 +4,15 @@ import { entryAt } from "../../consensus/state/log.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
 import { rootRole } from "../../stateMachine/etcd/rights.ts";
 import type { Usage } from "../../stateMachine/quota.ts";
-import type { RecentRefusals } from "../calls/monitorRefusals.ts";
-import type { ContractSummary, LiveReport, QuotaUsage, StorageReport, Unanchored } from "../api/liveReport.ts";
+import type {
+  ContractSummary,
+  LiveReport,
+  QuotaUsage,
+  StorageReport,
+  Unanchored,
+} from "../api/liveReport.ts";
 import type { PeerLink } from "../api/status.ts";
+import type { RecentRefusals } from "../calls/monitorRefusals.ts";
 import { listServiceFailures, type NodeState } from "../nodeState.ts";
 import type { ChainView } from "../ports.ts";
 import { memberStatuses, peerStatuses } from "./memberReport.ts";

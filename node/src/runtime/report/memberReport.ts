@@ -2,9 +2,9 @@
 import type { BootKey, MemberId } from "../../consensus/state/ids.ts";
 import { validBoot } from "../../consensus/state/membership.ts";
 import { asLeader, type Peer, type Replica } from "../../consensus/state/replica.ts";
+import type { MemberStatus, PeerStatus } from "../api/status.ts";
 import type { Verdict } from "../attestation.ts";
 import { servingLeaderId } from "../calls/currentLeader.ts";
-import type { MemberStatus, PeerStatus } from "../api/status.ts";
 import type { NodeState } from "../nodeState.ts";
 import type { MemberRecord } from "../ports.ts";
 import { findMemberRecord } from "./report.ts";

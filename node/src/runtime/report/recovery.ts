@@ -1,7 +1,7 @@
 /** What a node reports about the contract's newest recovery. */
 import { readAwaitedRecovery } from "../../stateMachine/backup/recovery.ts";
-import type { Member } from "../memberTypes.ts";
 import type { NodeStatus } from "../api/status.ts";
+import type { Member } from "../memberTypes.ts";
 
 export function getRecoveryStatus(member: Member | null): Pick<NodeStatus, "recovery"> {
   const recovery = member?.recovery() ?? null;

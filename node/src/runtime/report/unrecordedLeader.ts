@@ -1,7 +1,7 @@
 /** Why and since when the contract has not recorded the leader (protocol.md, section 13). */
 import { listUnrecorded } from "../../consensus/state/elections.ts";
-import { hasUnrecordedLeader } from "../calls/currentLeader.ts";
 import type { Unrecorded } from "../api/status.ts";
+import { hasUnrecordedLeader } from "../calls/currentLeader.ts";
 import { findChainProblem, type NodeState } from "../nodeState.ts";
 
 /** @returns null while the contract names the leader */

@@ -33,10 +33,10 @@ import { type Bytes, singleKey } from "../../store/bytes.ts";
 import { encodeLatin1 } from "../../store/codec.ts";
 import { versionAt } from "../../store/keyspace.ts";
 import type { Moment, Store } from "../../store/store.ts";
+import type { CommandResult } from "../api/storeAccess.ts";
 import type { CallSignal, ReadIndex } from "../calls/calls.ts";
 import { batched } from "../lib/batched.ts";
 import { coalesce } from "../lib/coalesce.ts";
-import type { CommandResult } from "../api/storeAccess.ts";
 import type { LeaseClock } from "./leaseClock.ts";
 import type { Replicated } from "./replicated.ts";
 

@@ -2,10 +2,11 @@
  * Relays clients' encrypted requests to other members, and nowhere else. The relay sees the client's address, but not
  * the request.
  */
-import { describeLimit, recordRefusal } from "../../lib/loadLimits.ts";
+
 import { getErrorMessage } from "../../errors.ts";
 import { createFairLimiter } from "../../framework/fairLimiter.ts";
 import type { Served } from "../../framework/service.ts";
+import { describeLimit, recordRefusal } from "../../lib/loadLimits.ts";
 import { mediaTypes, sealedBytesMax } from "../../sealed/encapsulation.ts";
 import type { Gateway } from "./gateway.ts";
 import { forwardToGateway, isRelaying, type MemberContext, type Traffic } from "./members.ts";
@@ -54,7 +55,7 @@ export function createRelay({ isSealed }: Pick<Gateway, "isSealed">, nowMs: () =
           outcome: "indefinite",
         });
       case "busy":
-        return refuseAsBusy();
+        return refuseAsBusy(unavailable);
       default:
         return response satisfies never;
     }
@@ -80,7 +81,7 @@ export function createRelay({ isSealed }: Pick<Gateway, "isSealed">, nowMs: () =
       // limit is divided among the relays.
       const release =
         limiter.tryAcquire(call.address, context.members().length - 1) ??
-        refuseAsBusy();
+        refuseAsBusy(call.unavailable);
       try {
         return await forward(call, sealed, context);
       } finally {
@@ -143,7 +144,7 @@ function unknownKey(member: string): Response {
   return new Response(JSON.stringify(document), { status: 400, headers });
 }
 
-function refuseAsBusy(): never {
+function refuseAsBusy(unavailable: RelayCall["unavailable"]): never {
   recordRefusal("relayedCalls");
   return unavailable("privacy.busy", { detail: describeLimit("relayedCalls") });
 }

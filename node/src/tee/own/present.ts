@@ -3,9 +3,8 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 import type { SignedCheckpoint } from "../../consensus/checkpoints/checkpoint.ts";
-import type { BootProof, GracePeriods, ProveBoot } from "../../runtime/attestation.ts";
-
 import type { Attestation } from "../../runtime/api/evidence.ts";
+import type { BootProof, GracePeriods, ProveBoot } from "../../runtime/attestation.ts";
 import type { Collateral } from "../collateral/collateral.ts";
 import { type Model, readPck } from "../quote/pck.ts";
 import { parseQuote, QuoteError } from "../quote/quote.ts";

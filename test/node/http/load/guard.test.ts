@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { term } from "../../../../node/src/consensus/state/ids.ts";
 import { guardService } from "../../../../node/src/http/load/guard.ts";
-import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
 import type { CommandResult } from "../../../../node/src/runtime/api/storeAccess.ts";
+import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
 import type { NodeApi } from "../../../../node/src/runtime/nodeApi.ts";
 import type { CallFault } from "../../../../node/src/runtime/ports.ts";
 import { commandBytesMax } from "../../../../node/src/stateMachine/limits.ts";

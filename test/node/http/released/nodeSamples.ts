@@ -3,7 +3,11 @@
  * these samples against the runtime's types, so a field cannot leave a type without leaving its sample too.
  */
 import { hash as toHash } from "../../../../node/src/consensus/state/ids.ts";
-import type { MemberStatus, NodeStatus, PeerStatus } from "../../../../node/src/runtime/api/status.ts";
+import type {
+  MemberStatus,
+  NodeStatus,
+  PeerStatus,
+} from "../../../../node/src/runtime/api/status.ts";
 import type { NodeApi } from "../../../../node/src/runtime/nodeApi.ts";
 import type { Collateral } from "../../../../node/src/tee/collateral/collateral.ts";
 import { keyProof, live, proof, receipt, status } from "../fixture.ts";

@@ -11,8 +11,8 @@ import {
   serveLive,
 } from "../../../../node/src/http/routes/live.ts";
 import { type HttpOptions, httpLimits, startHttp } from "../../../../node/src/http/server.ts";
-import { createNodeApi } from "../../../../node/src/runtime/calls/createNodeApi.ts";
 import type { LiveReport } from "../../../../node/src/runtime/api/liveReport.ts";
+import { createNodeApi } from "../../../../node/src/runtime/calls/createNodeApi.ts";
 import { newNodeState } from "../../../../node/src/runtime/nodeState.ts";
 import { certifyClient } from "../../../../node/src/transport/certificate.ts";
 import { recordingCount, recordingLog } from "../../../support/recorders.ts";

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { term } from "../../../../node/src/consensus/state/ids.ts";
+import type { CommandResult } from "../../../../node/src/runtime/api/storeAccess.ts";
 import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
 import { createForwardedWrites } from "../../../../node/src/runtime/calls/forwardedWrites.ts";
-import type { CommandResult } from "../../../../node/src/runtime/api/storeAccess.ts";
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
 import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { encodeText } from "../../../../node/src/stateMachine/etcd/wire.ts";

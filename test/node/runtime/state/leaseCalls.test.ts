@@ -2,8 +2,8 @@
 import * as fc from "fast-check";
 import { beforeEach, expect, test, vi } from "vitest";
 import { mandate, term } from "../../../../node/src/consensus/state/ids.ts";
-import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
 import type { StoreReader } from "../../../../node/src/runtime/api/storeAccess.ts";
+import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
 import { withLeaseCalls } from "../../../../node/src/runtime/state/leaseCalls.ts";
 import { createLeaseClock } from "../../../../node/src/runtime/state/leaseClock.ts";
 import { create } from "../../../../node/src/stateMachine/etcd/message.ts";

@@ -1,6 +1,7 @@
 /** A member's responses to `GET /attestation?nonce=`, from the real simulator and a fake chain. */
-import type { Admission } from "../../../../node/src/runtime/attestation.ts";
+
 import type { Attestation } from "../../../../node/src/runtime/api/evidence.ts";
+import type { Admission } from "../../../../node/src/runtime/attestation.ts";
 import type { Collateral } from "../../../../node/src/tee/collateral/collateral.ts";
 import { fetchCollateral } from "../../../../node/src/tee/collateral/pccs.ts";
 import { type Enclave, openEnclave } from "../../../../node/src/tee/own/enclave.ts";

@@ -1,8 +1,8 @@
 /** Runs a key call as usual, and holds its outcome until an anchor covers it. gRPC and the JSON gateway share this. */
 
 import { ClusterError } from "../../../errors.ts";
-import type { AnchoredCall } from "../../../runtime/anchoring/types.ts";
 import { recordRefusal } from "../../../lib/loadLimits.ts";
+import type { AnchoredCall } from "../../../runtime/anchoring/types.ts";
 import { clientWork } from "../../../runtime/lib/clientWork.ts";
 import type { Count } from "../../../runtime/ports.ts";
 import { EtcdError } from "../../../stateMachine/etcd/errors.ts";
