@@ -1,12 +1,17 @@
 /** What one client adds to the adapter's server. The server checks a request's origin before any of this runs. */
 import type { Context, Hono } from "hono";
+import type { ChangeList } from "./lists.ts";
 import type { WriteHandler } from "./writes.ts";
 
+export type ForwardTarget = {
+  readonly path?: string;
+  readonly search?: string;
+  /** Only for the routes of `lists.ts`. */
+  readonly prepare?: ChangeList;
+};
+
 /** Sends the request to a member, optionally with another path or query, and converts the response. */
-export type Forward = (
-  context: Context,
-  target?: { readonly path?: string; readonly search?: string },
-) => Promise<Response>;
+export type Forward = (context: Context, target?: ForwardTarget) => Promise<Response>;
 
 export type Extension = {
   /** By route. */

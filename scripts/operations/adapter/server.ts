@@ -10,7 +10,7 @@ import { once } from "node:events";
 import type { IncomingMessage, Server } from "node:http";
 import type { Duplex } from "node:stream";
 import { createAdaptorServer } from "@hono/node-server";
-import { type Context, Hono } from "hono";
+import { type Context, Hono, type HonoRequest } from "hono";
 import { cors } from "hono/cors";
 import { WebSocket, WebSocketServer } from "ws";
 import { CallError, RefusedError } from "../../../node/client/errors.ts";
@@ -24,9 +24,10 @@ import { memberUrl } from "../../clusterAccess/request.ts";
 import { defaultTransport } from "../../clusterAccess/transport.ts";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
-import type { Extension, Forward } from "./extension.ts";
+import type { Extension, Forward, ForwardTarget } from "./extension.ts";
 import { parseBody, refuse } from "./fields.ts";
 import { isLegacyPath, toLegacyResponse } from "./legacyResponses.ts";
+import { findList, type RequestInput, readList } from "./lists.ts";
 import type { Program } from "./program.ts";
 import type { WriteHandler } from "./writes.ts";
 
@@ -168,44 +169,60 @@ async function listAvailableJobs(
   const program = options.image ?? options.module;
   const isWanted = ({ image, module }: Program) =>
     program === undefined || program === (image ?? module);
-  return await forward(options, context, { search, isWanted });
+  const prepare = (jobs: readonly Program[]) => jobs.filter(isWanted);
+  return await forward(options, context, { search, prepare });
 }
 
 const chainFilters = ["source", "contract_address", "from_block", "to_block"];
 
 /** VeriFrame's events of jobs and workers happen in the cluster. Only a query with a chain filter gets the chain's events. */
-function eventsOverrides({ req }: Context): ForwardOverrides {
+function eventsOverrides({ req }: Context): ForwardTarget {
   const { searchParams } = new URL(req.url);
   if (!chainFilters.some((name) => searchParams.has(name))) searchParams.set("source", "cluster");
   return { path: "/api/v1/events", search: `?${searchParams}` };
 }
 
-type ForwardOverrides = {
-  readonly path?: string;
-  readonly search?: string;
-  /** Filters a list of jobs. */
-  readonly isWanted?: (job: Program) => boolean;
-};
-
 async function forward(
   options: ServerContext,
   { req }: Context,
-  overrides: ForwardOverrides = {},
+  target: ForwardTarget = {},
 ): Promise<Response> {
-  const { failover, token } = options;
   const requestUrl = new URL(req.url);
-  const { path = requestUrl.pathname, search = requestUrl.search, isWanted } = overrides;
+  const { path = requestUrl.pathname, search = requestUrl.search, prepare } = target;
+  const body = req.method === "POST" ? await readBody(req.raw, bodyBytesMax) : null;
+  const send = (input: RequestInput) => sendToMembers(options, req, path, input);
+  const list = findList(req.path);
+  const response = await (list === undefined
+    ? send({ search, body })
+    : readList(list, { search, body }, send, prepare));
+  const { status, ok } = response;
+  const type = response.headers.get("content-type") ?? "application/octet-stream";
+  if (!type.includes("json") || !isLegacyPath(req.path)) {
+    // Otherwise nginx holds event streams back.
+    const responseHeaders = { "content-type": type, "x-accel-buffering": "no" };
+    return new Response(response.body, { status, headers: responseHeaders });
+  }
+  const responseBody: unknown = await response.json();
+  return Response.json(ok ? await convertResponse(options, req.path, responseBody) : responseBody, {
+    status,
+  });
+}
+
+/** Sends a client's request to one member after another, until one can serve it. A request with a body is a POST. */
+async function sendToMembers(
+  { failover, token }: ServerContext,
+  req: HonoRequest,
+  path: string,
+  { search, body }: RequestInput,
+): Promise<Response> {
   const headers = {
     accept: req.header("accept") ?? "*/*",
     "content-type": "application/json",
     ...(token !== undefined && { authorization: token }),
     // A member that fails to respond may have executed the write. The next member must not execute it again.
-    ...(req.method === "POST" && {
-      "idempotency-key": req.header("idempotency-key") || randomUUID(),
-    }),
+    ...(body !== null && { "idempotency-key": req.header("idempotency-key") || randomUUID() }),
   };
-  const init =
-    req.method === "POST" ? { method: "POST", body: await readBody(req.raw, bodyBytesMax) } : {};
+  const init = body === null ? {} : { method: "POST", body };
   /** The 503 responses received so far. The client gets the last one if no member can serve the request. */
   const unavailable: Response[] = [];
 
@@ -234,23 +251,10 @@ async function forward(
     }
   }
 
-  const response = await failover.send(sendToMember).catch((cause: unknown) => {
+  return await failover.send(sendToMember).catch((cause: unknown) => {
     const lastUnavailable = unavailable.at(-1);
     if (lastUnavailable !== undefined) return lastUnavailable;
     throw new Error(`no member responded: ${describeError(cause)}`, { cause });
-  });
-  const { status, ok } = response;
-  const type = response.headers.get("content-type") ?? "application/octet-stream";
-  if (!type.includes("json") || !isLegacyPath(req.path)) {
-    // Otherwise nginx holds event streams back.
-    const responseHeaders = { "content-type": type, "x-accel-buffering": "no" };
-    return new Response(response.body, { status, headers: responseHeaders });
-  }
-  const responseBody: unknown = await response.json();
-  const filteredBody =
-    isWanted && Array.isArray(responseBody) ? responseBody.filter(isWanted) : responseBody;
-  return Response.json(ok ? await convertResponse(options, req.path, filteredBody) : responseBody, {
-    status,
   });
 }
 

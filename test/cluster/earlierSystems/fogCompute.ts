@@ -174,7 +174,7 @@ export const fogCompute: readonly Row[] = [
   }),
   row(
     "F14",
-    "the scheduler's statistics include the queue, start time guarantees, utilisation and a score",
+    "the scheduler's statistics include the queue, start time guarantees and utilisation",
     async () => {
       const worker = await newWorker({}, { takesOffers: true });
       await complete(worker, await newJob(worker, { tier: "batch" }));
@@ -279,12 +279,10 @@ export const fogCompute: readonly Row[] = [
     const { address } = await phone.call(`POST ${devices}`, second);
     expect(await read(`${devices}/${address}`)).toMatchObject({ free: true });
     const listed = (await phone.call(`GET /fog${devices}`)).devices;
-    expect(listed).toEqual(
-      having(
-        { id: "p1", type: "android", battery: 79 },
-        { id: "p2", type: "ios", battery: 40, address },
-      ),
-    );
+    expect(listed).toMatchObject([
+      { id: "p1", type: "android", battery: 79 },
+      { id: "p2", type: "ios", battery: 40, address },
+    ]);
     expect(await phone.call(`GET ${devices}?device_type=ios`)).toMatchObject({ total: 1 });
     expect(await phone.call("GET /api/idle-compute/stats")).toMatchObject({
       totalResources: { avgBattery: 59.5 },

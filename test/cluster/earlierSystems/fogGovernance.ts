@@ -80,6 +80,8 @@ export async function governThroughAdapter(): Promise<void> {
   await expect
     .poll(async () => (await voter.get("proposals")).proposals)
     .toEqual(having({ ...proposal, id: proposalId, votesFor: 0, votesAgainst: 1_500 }));
+  const { proposals } = await voter.get("proposals");
+  expect(proposals).toMatchObject([{ title: "a gift" }, { id: proposalId }]);
   expect(await voter.get("stats")).toMatchObject({
     totalSupply: 1_000_000,
     stakedTokens: 201_500,

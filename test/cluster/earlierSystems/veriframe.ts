@@ -24,6 +24,7 @@ import {
   soon,
   third,
 } from "./fixture.ts";
+import { checkListOrders } from "./listOrders.ts";
 import { late, once, type Row, row } from "./row.ts";
 import {
   cid,
@@ -171,7 +172,7 @@ export const veriframe: readonly Row[] = [
   }),
   row(
     "V13",
-    "jobs are filtered by status, creator, worker, min_reward and min_reputation",
+    "jobs are filtered by status, creator, worker, min_reward and min_reputation, and lists are sorted",
     async () => {
       const [{ id, address }, paid] = [await doneJob(), await paidJob()];
       const found = (query: string) => pluck(`${jobs}?${query}`, "id");
@@ -189,6 +190,7 @@ export const veriframe: readonly Row[] = [
         [],
       ]);
     },
+    checkListOrders,
   ),
   row(
     "V14",

@@ -130,8 +130,8 @@ export async function checkPages(): Promise<void> {
   const { id, unfitJob, creator, renderer, asset, result, pages } = await render();
   const card = { id, chain_job_id: 77, status: "completed", reward_amount: Number(reward) };
   expect(pages.list).toMatchObject([
-    { ...card, deadline: time, min_reputation: 400 },
     { id: unfitJob.id, chain_job_id: 78, status: "open", assigned_at: null, completed_at: null },
+    { ...card, deadline: time, min_reputation: 400 },
   ]);
   const history = await read(`${jobs}/${id}/events`);
   const toTime = (event: string) =>
@@ -155,6 +155,7 @@ export async function checkPages(): Promise<void> {
       { event_type: "completed", timestamp: toTime("completed") },
     ),
   );
+  expect(pages.events.at(-1)).toMatchObject({ event_type: "created" });
   expect(pages.lastEvents).toEqual(pages.events.slice(2));
   expect(pages.byNumber).toMatchObject([{ id }, { id: unfitJob.id }]);
   const { jobs: count, byStatus } = pages.statistics;

@@ -162,7 +162,7 @@ test("a worker that polls the adapter counts as online, and sees the jobs for it
   const { ask: sendRequest, written, passedOn: forwarded } = await serve();
   const path = "/api/v1/jobs/available?worker_address=0xAB";
   expect((await sendRequest(`GET ${path}`)).text).toBe('[{"image":"a"}]');
-  expect([written, forwarded]).toEqual([["poll"], [[path, "secret"]]]);
+  expect([written, forwarded]).toEqual([["poll"], [[`${path}&skip=0&limit=200`, "secret"]]]);
 });
 
 test("a WebSocket's messages get names in snake_case", async () => {

@@ -82,6 +82,7 @@ function toFogDevice(notes: Notes, worker: WorkerView) {
     cpu: worker.capabilities.cpu,
     memory: worker.capabilities.memoryMb,
     temperature: null,
+    registeredMs: worker.registeredMs,
     lastSeen: new Date(worker.lastSeenMs).toISOString(),
     tasksCompleted: worker.jobsCompleted,
   };

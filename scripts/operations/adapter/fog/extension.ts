@@ -32,7 +32,7 @@ export function createFogExtension(adapter: Adapter): Extension {
       "DELETE /api/scheduler/jobs/:id": createStatusHandler(adapter, "cancelled"),
     },
     addRoutes(app, forward) {
-      app.get("/api/idle-compute/devices", filterDevices);
+      app.get("/api/idle-compute/devices", selectDevices);
       addViews(app, views);
       addForwardedRoutes(app, forward, market, notes);
     },
@@ -70,16 +70,22 @@ function addForwardedRoutes(app: Hono, forward: Forward, market: Market, notes: 
   });
 }
 
-/** Members know neither a device's type nor Fog Compute's statuses, so the adapter filters the page that they return. */
-async function filterDevices(context: Context, next: Next): Promise<void> {
+type Device = { status: string; type: string | null; registeredMs: number };
+
+/**
+ * Members know neither a device's type nor Fog Compute's statuses, so the adapter filters the page that they return.
+ * Fog Compute lists devices in the order of their registration.
+ */
+async function selectDevices(context: Context, next: Next): Promise<void> {
   await next();
   const { status, device_type: type } = context.req.query();
-  if (!context.res.ok || (status ?? type) === undefined) return;
-  const page = (await context.res.json()) as { devices: { status: string; type: string | null }[] };
+  if (!context.res.ok) return;
+  const page = (await context.res.json()) as { devices: Device[] };
   const devices = page.devices.filter(
     (device) =>
       device.status === (status ?? device.status) && device.type === (type ?? device.type),
   );
+  devices.sort((one, other) => one.registeredMs - other.registeredMs);
   context.res = Response.json({ devices, total: devices.length });
 }
 

@@ -42,7 +42,9 @@ export function createTokenViews(market: Pick<Market, "call">): Views {
       rewardsRate: null,
     }),
     "GET /api/tokenomics/proposals": (proposals: readonly Proposal[]) => ({
-      proposals: proposals.map(toFogProposal),
+      proposals: proposals
+        .toSorted((one, other) => one.startsAt - other.startsAt)
+        .map(toFogProposal),
     }),
   };
 }

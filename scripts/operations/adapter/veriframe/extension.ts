@@ -75,11 +75,8 @@ function addJobRoutes(adapter: Adapter, app: Hono, forward: Forward): void {
   );
   app.get(`${jobs}/:id{[a-z0-9]+}/events`, async (context) => {
     const id = await resolveJobId(adapter, context.req.param("id"));
-    const response = await forward(context, { path: `${jobs}/${id}/events` });
-    if (!response.ok) return response;
-    const skip = Number(context.req.query("skip") ?? 0);
-    const history = (await response.json()) as readonly HistoryEntry[];
-    return Response.json(toJobEvents(id, skip, history));
+    const prepare = (history: readonly HistoryEntry[]) => toJobEvents(id, history);
+    return await forward(context, { path: `${jobs}/${id}/events`, prepare });
   });
   app.get(`${jobs}/stats/overview`, async (context) => {
     const response = await forward(context);

@@ -86,13 +86,13 @@ function toRequiredCapabilities({ requirements }: Job): string | null {
 /** VeriFrame's names for the events that it has too. The others keep their names. */
 const eventTypes: Readonly<Record<string, string>> = { funded: "created", claimed: "assigned" };
 
-/** @param skip the number of the job's events before these */
-export function toJobEvents(jobId: string, skip: number, history: readonly HistoryEntry[]) {
+/** @param history all of the job's events, oldest first */
+export function toJobEvents(jobId: string, history: readonly HistoryEntry[]) {
   return history.map((entry, index) => {
     const { from, to, event, by, worker, attempt, error, atMs } = entry;
     return {
       ...entry,
-      id: `${jobId}/${skip + index + 1}`,
+      id: `${jobId}/${index + 1}`,
       job_id: jobId,
       event_type: eventTypes[event] ?? event,
       timestamp: toIsoTime(atMs),
