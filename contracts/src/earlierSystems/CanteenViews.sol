@@ -21,13 +21,31 @@ struct HostReport {
     uint16[] containers;
 }
 
+/// @notice The event of Canteen's contract that announces a change.
+enum ChangeKind {
+    ContainerAssigned,
+    ContainerRemoved,
+    DeploymentQueued,
+    DeploymentCompleted
+}
+
+/// @notice One difference between a report and the previous one.
+struct Change {
+    ChangeKind kind;
+    /// The container's host; zero in a change of a deployment.
+    address wallet;
+    string image;
+    /// The event's `containerId` or `remaining`.
+    uint32 number;
+}
+
 /// @title A cluster's members and containers, under the names of Canteen's view functions
 /// @notice Members come from the membership contract at each call. A member's "host" is its wallet
 /// in lower-case hex. A cluster places containers off the chain, so one account reports them.
 ///
 /// SAFETY ASSUMES that the reporter is honest, and reads an honest member: nothing here checks a
-/// proof. So do not let money depend on these views. The reporter cannot add or hide a member, and
-/// cannot change what the cluster runs.
+/// proof. So do not let money depend on these views or events. The reporter cannot add or hide a
+/// member, and cannot change what the cluster runs.
 ///
 /// LIVENESS ASSUMES that the reporter keeps running. Once its report has expired, the views of
 /// containers and images revert, so that old figures are not taken for current ones.
@@ -47,6 +65,13 @@ abstract contract CanteenViews {
 
     event ReportPublished(uint256 expiresAt);
     event ReportWithdrawn();
+    /// @param containerId counts the containers of this image on this host, from 0
+    event ContainerAssigned(string host, string image, uint256 containerId);
+    event ContainerRemoved(string host, string image, uint256 containerId);
+    /// @param remaining the requested replicas that are not healthy; 0 once none is requested
+    event DeploymentQueued(string image, uint256 remaining);
+    /// @notice All requested replicas are healthy.
+    event DeploymentCompleted(string image);
 
     error NotReporter(address sender, address reporter);
     error UnknownImagePosition(uint256 position, uint256 count);
@@ -58,8 +83,13 @@ abstract contract CanteenViews {
         REPORTER = reporter;
     }
 
-    /// @notice Replaces the report.
-    function publish(ImageReport[] memory newImages, HostReport[] memory hosts) external {
+    /// @notice Replaces the report, and emits an event for each change.
+    /// @param changes from `lastReport` to this one. The reporter computes them, to save gas
+    function publish(
+        ImageReport[] memory newImages,
+        HostReport[] memory hosts,
+        Change[] memory changes
+    ) external {
         require(msg.sender == REPORTER, NotReporter(msg.sender, REPORTER));
         for (uint256 i = 0; i < hosts.length; ++i) {
             for (uint256 j = 0; j < hosts[i].containers.length; ++j) {
@@ -74,6 +104,9 @@ abstract contract CanteenViews {
         _hosts = abi.encode(hosts);
         expiresAt = block.timestamp + REPORT_SECONDS;
         emit ReportPublished(expiresAt);
+        for (uint256 i = 0; i < changes.length; ++i) {
+            _announce(changes[i]);
+        }
     }
 
     /// @notice Ends the report at once. The reporter calls this when it stops.
@@ -82,6 +115,18 @@ abstract contract CanteenViews {
 
         expiresAt = 0;
         emit ReportWithdrawn();
+    }
+
+    /// @notice The report that the events have described so far, even if it has expired.
+    function lastReport()
+        external
+        view
+        returns (ImageReport[] memory all, HostReport[] memory hosts)
+    {
+        if (_images.length > 0) {
+            all = abi.decode(_images, (ImageReport[]));
+            hosts = abi.decode(_hosts, (HostReport[]));
+        }
     }
 
     /// @notice The size of the roster, including revoked and departing members.
@@ -171,6 +216,18 @@ abstract contract CanteenViews {
                 if (!Strings.equal(all[hosts[i].containers[j]].name, name)) continue;
                 found = _append(found, Strings.toHexString(hosts[i].wallet));
             }
+        }
+    }
+
+    function _announce(Change memory change) private {
+        if (change.kind == ChangeKind.ContainerAssigned) {
+            emit ContainerAssigned(Strings.toHexString(change.wallet), change.image, change.number);
+        } else if (change.kind == ChangeKind.ContainerRemoved) {
+            emit ContainerRemoved(Strings.toHexString(change.wallet), change.image, change.number);
+        } else if (change.kind == ChangeKind.DeploymentQueued) {
+            emit DeploymentQueued(change.image, change.number);
+        } else {
+            emit DeploymentCompleted(change.image);
         }
     }
 

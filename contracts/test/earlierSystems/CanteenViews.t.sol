@@ -3,7 +3,13 @@ pragma solidity 0.8.39;
 
 import {Strings} from "@openzeppelin/contracts/utils/Strings.sol";
 import {CanteenFront} from "../../src/earlierSystems/CanteenFront.sol";
-import {CanteenViews, HostReport, ImageReport} from "../../src/earlierSystems/CanteenViews.sol";
+import {
+    CanteenViews,
+    Change,
+    ChangeKind,
+    HostReport,
+    ImageReport
+} from "../../src/earlierSystems/CanteenViews.sol";
 import {ClusterTest} from "../support/ClusterTest.sol";
 
 contract CanteenViewsTest is ClusterTest {
@@ -97,10 +103,39 @@ contract CanteenViewsTest is ClusterTest {
 
     function test_aReportReplacesTheWholeEarlierOne() public {
         publish(1);
-        front.publish(new ImageReport[](0), new HostReport[](0));
+        front.publish(new ImageReport[](0), new HostReport[](0), new Change[](0));
 
         assertEq(front.getImagesCount(), 0);
         assertEq(front.memberContainerCount(keccak256(bytes(host(0)))), 0);
+    }
+
+    function test_emitsCanteensEventForEachChange() public {
+        Change[] memory changes = new Change[](4);
+        changes[0] = Change(ChangeKind.ContainerAssigned, wallets(0), "web", 1);
+        changes[1] = Change(ChangeKind.ContainerRemoved, wallets(1), "db", 2);
+        changes[2] = Change(ChangeKind.DeploymentQueued, address(0), "db", 3);
+        changes[3] = Change(ChangeKind.DeploymentCompleted, address(0), "web", 0);
+
+        vm.expectEmit();
+        emit CanteenViews.ContainerAssigned(host(0), "web", 1);
+        vm.expectEmit();
+        emit CanteenViews.ContainerRemoved(host(1), "db", 2);
+        vm.expectEmit();
+        emit CanteenViews.DeploymentQueued("db", 3);
+        vm.expectEmit();
+        emit CanteenViews.DeploymentCompleted("web");
+        front.publish(new ImageReport[](0), new HostReport[](0), changes);
+    }
+
+    function test_theLastReportIsEmptyAtFirstAndOutlastsItsWithdrawal() public {
+        (ImageReport[] memory images, HostReport[] memory hosts) = front.lastReport();
+        assertEq(images.length + hosts.length, 0);
+        publish(1);
+        front.withdraw();
+
+        (images, hosts) = front.lastReport();
+        assertEq(images[1].name, "db");
+        assertEq(hosts[1].wallet, wallets(1));
     }
 
     /// @dev Nodes 0 and 1 run "web". Node 0 also runs the image at this position.
@@ -112,7 +147,7 @@ contract CanteenViewsTest is ClusterTest {
         hosts[0] = HostReport(wallets(0), hex"02ab", new uint16[](2));
         hosts[0].containers[1] = position;
         hosts[1] = HostReport(wallets(1), "", new uint16[](1));
-        front.publish(images, hosts);
+        front.publish(images, hosts, new Change[](0));
     }
 
     function assertNoReport() private {

@@ -6,7 +6,7 @@ import type { Market } from "../worker/market.ts";
 
 type HexText = `0x${string}`;
 
-/** The arguments of `CanteenFront.publish`. */
+/** The first two arguments of `CanteenFront.publish`. */
 export type Report = {
   readonly images: readonly Readonly<ImageReport>[];
   readonly hosts: readonly {

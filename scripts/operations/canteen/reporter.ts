@@ -9,10 +9,12 @@ import { RefusedError } from "../../../node/client/index.ts";
 import { canteenFrontAbi, canteenFrontBytecode } from "../../contracts/canteenFront.ts";
 import { encodeCreation } from "../../contracts/factory.ts";
 import { describeError } from "../../lib/failure.ts";
+import { createViemActions } from "../../lib/viem.ts";
 import { openCluster } from "../deployments/open.ts";
 import { createContract } from "../jobs/create.ts";
 import { openJobs, type SigningJobsOptions } from "../jobs/open.ts";
 import type { Market } from "../worker/market.ts";
+import { listChanges } from "./changes.ts";
 import { fetchReport, type Report } from "./report.ts";
 
 /** `interval` is in seconds. */
@@ -37,7 +39,14 @@ export async function startReporter(options: ReporterOptions, log: (message: str
   await createContract({ account, rpc }, "contract for Canteen", creation);
 
   async function publish(report: Report) {
-    const data = AbiFunction.encodeData(publishFunction, [report.images, report.hosts]);
+    // The contract's own copy, so that no event is lost or repeated after a restart or a failed transaction.
+    const [images, hosts] = await createViemActions(rpc).readContract({
+      address: creation.address,
+      abi: canteenFrontAbi,
+      functionName: "lastReport",
+    });
+    const changes = listChanges({ images, hosts }, report);
+    const data = AbiFunction.encodeData(publishFunction, [report.images, report.hosts, changes]);
     await account.send("publish the report", { to: creation.address, data });
     return { report, atMs: performance.now() };
   }

@@ -132,7 +132,7 @@ export const canteen: readonly Row[] = [
   }),
   row(
     "C20",
-    "Canteen's contract calls list members, and add images and ports",
+    "Canteen's contract calls list members, add images and ports, and emit events",
     replayCanteen,
     async () => {
       await callDeploymentBook("deploy", "door", image, 1, '{"ports": [{"port": 80}]}');

@@ -5,6 +5,7 @@ import * as AbiFunction from "ox/AbiFunction";
 import * as Address from "ox/Address";
 import * as Hash from "ox/Hash";
 import * as Hex from "ox/Hex";
+import { createPublicClient, http, parseAbi } from "viem";
 import { expect, onTestFinished } from "vitest";
 import { decodeResult } from "../../../node/src/lib/abiDecoding.ts";
 import { command } from "../../../scripts/commands/canteen.ts";
@@ -34,6 +35,25 @@ const canteenAbi: Abi.Abi = Abi.from([
   "function returnBook()",
   "function deploymentName(string) view returns (string)",
 ] as string[]);
+
+const canteenEvents = parseAbi([
+  "event DeploymentQueued(string image, uint256 remaining)",
+  "event DeploymentCompleted(string image)",
+]);
+
+/** @returns the events about our image, which grow until the test ends */
+function watchEvents(address: Hex.Hex): readonly object[] {
+  const events: object[] = [];
+  const client = createPublicClient({ transport: http(cluster.rpcUrl), pollingInterval: 100 });
+  const stop = client.watchContractEvent({
+    address,
+    abi: canteenEvents,
+    fromBlock: 1n,
+    onLogs: (logs) => events.push(...logs.filter(({ args }) => args.image === image)),
+  });
+  onTestFinished(stop);
+  return events;
+}
 
 function bind(to: string) {
   const find = (name: string) => AbiFunction.fromAbi(canteenAbi, name);
@@ -78,8 +98,10 @@ async function listImages(view: View) {
 export async function replayCanteen(): Promise<void> {
   const { dataDir } = cluster.layout;
   const args = ["--data-dir", dataDir, "--key", join(dataDir, "canteen.key"), "--interval", "1"];
-  const reporter = await startReporter(command().parse(args, { from: "user" }).opts(), () => null);
-  onTestFinished(reporter.stop);
+  const start = () => startReporter(command().parse(args, { from: "user" }).opts(), () => null);
+  let reporter = await start();
+  onTestFinished(() => reporter.stop());
+  const events = watchEvents(reporter.address);
   expect(reporter.address).toBe(Address.checksum(reporter.address));
   const { view, send } = bind(reporter.address);
   const book = bind(developmentBookCreation(cluster.deployment.contract).address);
@@ -98,8 +120,15 @@ export async function replayCanteen(): Promise<void> {
     wallets.map((host) => ({ host, active: true, memory: "0x", containers: [] })),
   );
 
+  // A restart repeats no event.
+  await reporter.stop();
+  reporter = await start();
   await send("removeImage", image);
   await soon(() => view("getImageDetails", image)).toEqual([0n, 0n, false]);
+  await soon(() => events).toMatchObject([
+    { eventName: "DeploymentQueued", args: { remaining: 2n } },
+    { eventName: "DeploymentQueued", args: { remaining: 0n } },
+  ]);
   await send("returnBook");
   await book.send("acceptOwnership");
   await reporter.stop();
