@@ -18,6 +18,7 @@ export type AdapterOptions = SigningJobsOptions &
     readonly origin: readonly string[];
     /** The maximum to spend on jobs, in wei. */
     readonly budget?: bigint;
+    readonly mayJoin?: boolean;
   };
 
 const notes = `
@@ -52,7 +53,7 @@ kept in <key>.fog.json.
 `;
 
 const optionGroups: OptionGroups = {
-  "The local server": ["--port", "--ipfs-port", "--origin"],
+  "The local server": ["--port", "--ipfs-port", "--origin", "--may-join"],
   "Jobs and payments": ["--key", "--budget", "--payments", "--image", "--module"],
   "Finding the cluster": [...clusterFlags, "--token"],
 };
@@ -78,6 +79,7 @@ export function command(): Command {
       "a second port to listen on; VeriFrame's frontend uploads files to 5001",
       (text) => wholeNumber(text, 1, 65_535),
     )
+    .option("--may-join", 'let Fog Compute\'s "Deploy Node" add a node to the cluster of `start`')
     .option(
       "--payments <dir>",
       "where payments are recorded (default: <key>.payments, or under ~/.local/state if the key's folder is read-only)",

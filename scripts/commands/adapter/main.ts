@@ -10,6 +10,7 @@ import { stopRequested } from "../../lib/stopRequested.ts";
 import { printLine } from "../../lib/terminal.ts";
 import { withBudget } from "../../operations/adapter/budget.ts";
 import { createFogExtension } from "../../operations/adapter/fog/extension.ts";
+import { createJoiner } from "../../operations/adapter/fog/joiner.ts";
 import { createLeaseRenewer } from "../../operations/adapter/leases.ts";
 import { findDefaultFolder, openPaymentRecords } from "../../operations/adapter/paymentRecords.ts";
 import { createPayments } from "../../operations/adapter/payments.ts";
@@ -70,7 +71,10 @@ export async function openAdapter(options: AdapterOptions, log: (sentence: strin
     members,
     address: market.address,
     writes: createWriteHandlers(adapter),
-    extensions: [createFogExtension(adapter), createVeriframeExtension(adapter, tokenSecret)],
+    extensions: [
+      createFogExtension(adapter, options.mayJoin ? createJoiner(adapter) : null),
+      createVeriframeExtension(adapter, tokenSecret),
+    ],
     onPoll: leases.sendWorkerHeartbeat,
     stopSignal: serverAbort.signal,
   };

@@ -2,15 +2,18 @@
  * The features of the five systems whose clients this cluster serves. A row calls one member as such a client would,
  * and looks for the effect at another member, on a chain or in the database.
  */
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { resolveAlias } from "../../../node/src/framework/alias.ts";
 import { aliases } from "../../../node/src/services/registry.ts";
 import { canteen } from "./canteen.ts";
 import { distributedCounter } from "./distributedCounter.ts";
 import {
   call,
+  cluster,
+  expectEventually,
   getUrl,
   having,
+  logDir,
   read,
   sendRequest,
   signed,
@@ -20,10 +23,11 @@ import {
   third,
 } from "./fixture.ts";
 import { fogCompute } from "./fogCompute.ts";
+import { buttons, underPrefix } from "./fogPanel.ts";
 import { lamda } from "./lamda.ts";
 import { isLate } from "./row.ts";
 import { creator, doneJob, listen, newKey, silentWorker, withPermissions } from "./scenarios.ts";
-import { closeAdapters } from "./unchanged.ts";
+import { closeAdapters, openClient } from "./unchanged.ts";
 import { veriframe } from "./veriframe.ts";
 
 const systems = [
@@ -104,3 +108,22 @@ test("with authentication enabled, a route's alias grants no extra access", () =
       );
     }
   }));
+
+// This is the last test, because the others expect three members.
+test("Fog Compute F7: with --may-join, deploying a mixnode adds one member", async () => {
+  const elsewhere = { mayJoin: true, dataDir: logDir(), rpc: cluster.rpcUrl };
+  const { contract } = cluster.deployment;
+  await expect(openClient("panel", { ...elsewhere, contract })).rejects.toThrow("--may-join");
+
+  const { ask, close } = await openClient("panel", { mayJoin: true });
+  onTestFinished(close);
+  const { route, body, reads } = buttons.deploy;
+  expect(await ask(route, { ...body, node_type: "exit" })).toMatchObject({ status: 400 });
+  const clicks = await Promise.all([1, 2].map(() => ask(underPrefix(route), body)));
+  const [first, second] = clicks.toSorted((one, other) => one.status - other.status);
+  expect(first?.answer).toMatchObject({ ...reads, status: "deploying" });
+  expect(second).toMatchObject({ status: 409, answer: { code: "join.busy" } });
+  const mixnode = { member: first?.answer.nodeId, relays: true, region: body.region };
+  await expectEventually("/api/betanet/status", having(mixnode));
+  expect(await read("/members")).toHaveLength(4);
+});

@@ -1,6 +1,7 @@
 /** Clients that sign nothing, and know none of our names. Each calls an adapter of its own. */
 import { join } from "node:path";
 import { expect } from "vitest";
+import type { AdapterOptions } from "../../../scripts/commands/adapter/cli.ts";
 import { openAdapter } from "../../../scripts/commands/adapter/main.ts";
 import { freePort } from "../../support/processes.ts";
 import { cluster, expectEventually, getUrl, having, here, type Json, read } from "./fixture.ts";
@@ -22,7 +23,7 @@ export async function closeAdapters(): Promise<void> {
 }
 
 /** The caller closes it. Another call with the same owner restarts the adapter. */
-export async function openClient(owner: string, overrides: { readonly rpc?: string } = {}) {
+export async function openClient(owner: string, overrides: Partial<AdapterOptions> = {}) {
   await expectEventually("/api/v1/events/summary/stats", {
     chainTime: { block: expect.any(Number) },
   });

@@ -2,19 +2,21 @@
 import type { Context, Hono, Next } from "hono";
 import type { Market } from "../../worker/market.ts";
 import type { Extension, Forward } from "../extension.ts";
-import { refuse } from "../fields.ts";
+import { parseBody, refuse } from "../fields.ts";
 import { type Adapter, createPostHandler, createStatusHandler } from "../writes.ts";
 import { createDeviceWrites, requireDevice } from "./devices.ts";
 import { createDeviceViews } from "./deviceViews.ts";
 import { createGovernanceWrites } from "./governance.ts";
 import { createJobViews, keepJobNames } from "./jobs.ts";
+import type { Joiner } from "./joiner.ts";
 import { createNetworkViews } from "./networkViews.ts";
 import { type Notes, openNotes } from "./notes.ts";
 import { toFogResponse } from "./responses.ts";
 import { createTokenViews } from "./tokenViews.ts";
 import { addViews } from "./views.ts";
 
-export function createFogExtension(adapter: Adapter): Extension {
+/** @param joiner null unless the adapter may add nodes */
+export function createFogExtension(adapter: Adapter, joiner: Joiner | null): Extension {
   const { market } = adapter.jobContext;
   const notes = openNotes(`${adapter.options.key}.fog.json`, adapter.log);
   const views = {
@@ -35,6 +37,7 @@ export function createFogExtension(adapter: Adapter): Extension {
       app.get("/api/idle-compute/devices", selectDevices);
       addViews(app, views);
       addForwardedRoutes(app, forward, market, notes);
+      app.post("/api/betanet/deploy", (context) => deployMixnode(context, forward, joiner));
     },
     convertResponse: toFogResponse,
   };
@@ -61,13 +64,27 @@ function addForwardedRoutes(app: Hono, forward: Forward, market: Market, notes: 
     return forward(context, { search: `?${new URLSearchParams(query)}` });
   });
   // These requests need no signature.
-  app.post("/api/betanet/deploy", (context) => forward(context));
   app.post("/api/benchmarks/start", (context) => forward(context));
   app.post("/api/benchmarks/stop", async (context) => {
     const id = context.req.query("benchmark_id");
     if (id !== undefined) await requireNoOtherBenchmark(market, id);
     return await forward(context, { search: searchWithout(context, ["benchmark_id"]) });
   });
+}
+
+/** A member checks the request and the caller's permission, and turns on a relay that is off if there is one. */
+async function deployMixnode(context: Context, forward: Forward, joiner: Joiner | null) {
+  const request = context.req.raw.clone();
+  const response = await forward(context);
+  if (response.status !== 409) return response;
+  const problem = (await response.clone().json()) as { readonly code: string };
+  if (problem.code !== "privacy.allRelay") return response;
+  if (joiner === null) {
+    const expected = "expected a new member, which `join` or `adapter --may-join` adds";
+    refuse(409, problem.code, `all members relay already: ${expected}`);
+  }
+  const { region } = parseBody(await request.text());
+  return Response.json({ member: await joiner(region), relays: false, status: "deploying" });
 }
 
 type Device = { status: string; type: string | null; registeredMs: number };

@@ -68,10 +68,11 @@ export function createNetworkViews(market: Reader): Views {
     "POST /api/betanet/deploy": (result: {
       readonly member: string;
       readonly relays: boolean;
+      readonly status?: "deploying";
     }) => ({
       success: true,
       nodeId: result.member,
-      status: result.relays ? "active" : "inactive",
+      status: result.status ?? (result.relays ? "active" : "inactive"),
     }),
     "GET /api/privacy/stats": async () => ({
       ...summarizeCircuits(await readCircuits()),
