@@ -1,5 +1,6 @@
 /**
- * Forwards container jobs to workers that listen on NATS: `bridge.ts MEMBER NATS_URL [KEY_FILE]`.
+ * Forwards container jobs to workers that listen on NATS: `bridge.ts MEMBER [NATS_URL] [KEY_FILE]`.
+ * A URL that is missing or empty is taken from the variable `NATS_URL`.
  *
  * To the cluster the bridge is the worker: it has the key, claims jobs, keeps their leases and submits their results.
  * Lamda's node agent uses other messages, and has its own bridge in `lamda/`.
@@ -12,9 +13,12 @@ import { openMarket } from "../../operations/worker/market.ts";
 import { runWorker } from "../../operations/worker/worker.ts";
 import { natsProgram } from "./program.ts";
 
-const [member = "", server = "", keyFile = "worker.key"] = process.argv.slice(2);
+const [member = "", namedServer, keyFile = "worker.key"] = process.argv.slice(2);
+const { NATS_URL: defaultServer = "" } = process.env;
+const server = namedServer || defaultServer;
 if (!URL.canParse(member) || URL.parse(server)?.protocol !== "nats:") {
   printError("expected: bridge.ts http://127.0.0.1:8081 nats://127.0.0.1:4222 [worker.key]");
+  printError("The second URL defaults to NATS_URL.");
   process.exit(2);
 }
 

@@ -26,8 +26,13 @@ export async function replayAgent(): Promise<void> {
   const [{ key, address }, nats] = [newKey(), await startNats()];
   const bridge = await startProcess({
     command: process.execPath,
-    args: ["scripts/examples/nats/lamda/bridge.ts", getUrl(here), nats, secondChain.url, "0"],
-    env: { AGENT_PRIVATE_KEY: key, PINATA_JWT: token },
+    args: ["scripts/examples/nats/lamda/bridge.ts", getUrl(here), "", "", "0"],
+    env: {
+      AGENT_PRIVATE_KEY: key,
+      PINATA_JWT: token,
+      NATS_URL: nats,
+      OPBNB_RPC_URL: secondChain.url,
+    },
     ready: /^waiting for/,
   });
   onTestFinished(() => bridge.stop());

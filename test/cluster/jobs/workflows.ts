@@ -203,8 +203,12 @@ async function testNatsWorker(cluster: Cluster): Promise<void> {
     const reply = JSON.stringify({ output: line, files: { "out/frame": btoa("pixels") } });
     socket.write(`PUB ${inbox} ${reply.length}\r\n${reply}\r\n`);
   });
-  const bridge = ["scripts/examples/nats/bridge.ts", urls[0] ?? "", `nats://127.0.0.1:${port}`];
-  await startProgram(process.execPath, [...bridge, file("bridge.key")], /(registered)/);
+  const bridge = ["scripts/examples/nats/bridge.ts", urls[0] ?? "", "", file("bridge.key")];
+  await startProgram(
+    "env",
+    [`NATS_URL=nats://127.0.0.1:${port}`, process.execPath, ...bridge],
+    /(registered)/,
+  );
 
   const dockerImage = `renderer@sha256:${"ab".repeat(32)}`;
   const jobId = await post("--image", dockerImage, "--input", "LICENSE");

@@ -1,5 +1,6 @@
 /**
- * Makes Lamda's node agent a worker of a cluster: `bridge.ts MEMBER NATS_URL AGENT_RPC_URL [PORT]`.
+ * Makes Lamda's node agent a worker of a cluster: `bridge.ts MEMBER [NATS_URL] [AGENT_RPC_URL] [PORT]`.
+ * A URL that is missing or empty is taken from the agent's variable, `NATS_URL` or `OPBNB_RPC_URL`.
  *
  * Run it on the agent's machine, with the agent's `AGENT_PRIVATE_KEY` and `PINATA_JWT`. The agent cannot sign calls to
  * a cluster, so the bridge signs them with the same key. Rewards and reputation then belong to the agent's address.
@@ -26,11 +27,17 @@ import { createUploads } from "./uploads.ts";
 
 const pollIntervalMs = 2_000;
 
-const [member = "", server = "", rpcUrl = "", port = "8091"] = process.argv.slice(2);
+const [member = "", namedServer, namedRpcUrl, port = "8091"] = process.argv.slice(2);
 const { AGENT_PRIVATE_KEY: key = "", PINATA_JWT: token = "" } = process.env;
+const { NATS_URL: defaultServer = "", OPBNB_RPC_URL: defaultRpcUrl = "" } = process.env;
+const server = namedServer || defaultServer;
+const rpcUrl = namedRpcUrl || defaultRpcUrl;
 const hasUrls = [member, rpcUrl].every((url) => /^https?:$/.test(URL.parse(url)?.protocol ?? ""));
 if (!hasUrls || URL.parse(server)?.protocol !== "nats:" || !/^\d+$/.test(port)) {
-  exit("expected: bridge.ts http://127.0.0.1:8081 nats://127.0.0.1:4222 AGENT_RPC_URL [8091]", 2);
+  printError(
+    "expected: bridge.ts http://127.0.0.1:8081 nats://127.0.0.1:4222 AGENT_RPC_URL [8091]",
+  );
+  exit("The last two URLs default to NATS_URL and OPBNB_RPC_URL.", 2);
 }
 if (!/^(0x)?[0-9a-f]{64}$/i.test(key)) exit("AGENT_PRIVATE_KEY: expected 64 hex digits", 2);
 if (!/^[\w.~+/-]+=*$/.test(token)) {
