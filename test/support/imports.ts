@@ -6,7 +6,7 @@ export type Import = { readonly from: string; readonly to: string };
 
 /** @returns the paths of the TypeScript and JavaScript files below a folder, relative to the project's root */
 export function listSources(folder: string): string[] {
-  return globSync(`${folder}/**/*.{ts,js}`).toSorted();
+  return globSync(`${folder}/**/*.{ts,js}`, { exclude: ["**/node_modules"] }).toSorted();
 }
 
 /** @returns what a file names after `from` or `import`, packages included */

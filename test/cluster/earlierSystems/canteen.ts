@@ -4,6 +4,8 @@ import { createClient } from "../../../node/client/index.ts";
 import type { counter } from "../../../node/src/services/counter/index.ts";
 import { main as deployment } from "../../../scripts/commands/deployment/main.ts";
 import { membershipReader } from "../../../scripts/contracts/membership.ts";
+import { openCluster } from "../../../scripts/operations/deployments/open.ts";
+import { frame, sendToExample } from "../../support/canteenClient.ts";
 import { replayCanteen } from "./canteenContract.ts";
 import {
   call,
@@ -27,16 +29,48 @@ import { callDeploymentBook, image, runDoctor } from "./scenarios.ts";
 
 const connected = { connected: true, roundTripMs: expect.any(Number) };
 
+/** The three commands of `client.py`. */
+async function replayClient(): Promise<void> {
+  const members = await openCluster({ url: getUrl(here), dataDir: cluster.layout.dataDir });
+  const send = (request: object) => sendToExample(members, frame(JSON.stringify(request)));
+  const wallets = await pluck("/members", "wallet");
+  await soon(() => send({ action: "status" })).toEqual({
+    success: true,
+    total_members: 3,
+    connected_count: 2,
+    members: wallets,
+  });
+  const accepted = { success: true, message: expect.any(String) };
+  const [older, newer] = [
+    { image: "redis:7", replicas: 2 },
+    { image: "redis:8", replicas: 1 },
+  ];
+  for (const spec of [older, newer])
+    expect(await send({ action: "deploy", ...spec })).toEqual({ ...accepted, ...spec });
+  await soon(() => pluck("/api/v1/deployments", "spec")).toEqual(having(older, newer));
+  for (const { image } of [older, newer]) {
+    const removal = { action: "undeploy", image, replicas: 0 };
+    expect(await send(removal)).toEqual({ ...accepted, image });
+    expect(await send(removal)).toMatchObject({ success: false, error: expect.any(String) });
+  }
+  await expectEventually("/api/v1/deployments", []);
+}
+
 export const canteen: readonly Row[] = [
-  row("C1", "members discover each other through the contract, and connect", async () => {
-    const wallets = await pluck("/members", "wallet");
-    const { wallet } = (await read("/status")).node;
-    const others = wallets.filter((one) => one !== wallet);
-    await expectEventually(
-      "/peers",
-      having(...others.map((one) => ({ wallet: one, ...connected }))),
-    );
-  }),
+  row(
+    "C1",
+    "members discover each other through the contract, and client.py is served",
+    async () => {
+      const wallets = await pluck("/members", "wallet");
+      const { wallet } = (await read("/status")).node;
+      const others = wallets.filter((one) => one !== wallet);
+      await expectEventually(
+        "/peers",
+        having(...others.map((one) => ({ wallet: one, ...connected }))),
+      );
+    },
+    replayClient,
+  ),
   row("C2", "contract events deploy, scale and remove deployments", async () => {
     await callDeploymentBook("deploy", "shop", image, 2, "");
     await callDeploymentBook("setReplicas", "shop", 3);

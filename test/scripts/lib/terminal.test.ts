@@ -8,7 +8,7 @@ const free =
   /^(?:lib\/terminal|operations\/release\/(?:strip|loadedPackages|serviceImage)|operations\/deploy\/inspectServicesProgram|build\/.*|examples\/sqlite\/tickets)\.ts$/;
 
 test("scripts print only through terminal.ts", () => {
-  const writers = globSync("**/*.ts", { cwd: "scripts" })
+  const writers = globSync("**/*.ts", { cwd: "scripts", exclude: ["**/node_modules"] })
     .filter((file) => !free.test(file))
     .filter((file) =>
       /\bprocess\.std(?:out|err)\.write\b|\bconsole\./.test(
