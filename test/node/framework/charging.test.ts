@@ -49,8 +49,8 @@ test("the share counts at least half of the memory that anonymous calls cause, a
   });
   const property = fc.property(fc.array(step, { minLength: 20 }), async (steps) => {
     const node = await createNode();
-    // The first write also stores the record of the services.
-    await node.countPuts(1);
+    // The first command also stores the record of the services.
+    await node.call("POST /note", { id: "first", length: 0 }, root);
     const emptyBytes = node.size().memory.liveBytes;
     for (const { route, ...body } of steps) {
       await node.call(route, body);
