@@ -17,7 +17,7 @@ type Agents = {
   readonly production?: boolean | undefined;
 };
 
-/** The simulator's options for the agent that `deploy` pins, with quotes as slow as those of real hardware. */
+/** The simulator's options for the agent that `deploy` pins, with slow quotes. Real ones take about a second. */
 export const productionAgentArgs = ["--agent-version", "0.6.5", "--quote-ms", "300"];
 
 /** An instance's identity is derived from its node's name and the generation, so it stays the same whichever process serves it. */

@@ -11,6 +11,8 @@ export type AgentVersion = {
   readonly reportsVersion: boolean;
   /** Whether the agent measures the `storage-fs` event. */
   readonly measuresStorage: boolean;
+  /** Whether it measures the `app-epoch` event. Such a guest does not open a disk of an earlier root or app epoch. */
+  readonly measuresAppEpoch: boolean;
   /**
    * The 0.6 series has GpuInfo in place of EmitEvent, and names its platform. It measures other events, and writes
    * version 2 of the event log on request.
@@ -18,14 +20,15 @@ export type AgentVersion = {
   readonly series: "0.5" | "0.6";
 };
 
-/** @returns `null` unless `text` is one of 0.5.4 to 0.5.11, or 0.6.0 to 0.6.5 */
+/** @returns `null` unless `text` is one of 0.5.4 to 0.5.11, or 0.6.0 to 0.6.9 */
 export function parseAgentVersion(text: string): AgentVersion | null {
-  if (/^0\.6\.[0-5]$/.test(text)) {
+  if (/^0\.6\.\d$/.test(text)) {
     return {
       text,
       supportsSigning: true,
       reportsVersion: true,
       measuresStorage: true,
+      measuresAppEpoch: text >= "0.6.7",
       series: "0.6",
     };
   }
@@ -37,6 +40,7 @@ export function parseAgentVersion(text: string): AgentVersion | null {
     supportsSigning: patch >= 6,
     reportsVersion: patch >= 7,
     measuresStorage: patch >= 5,
+    measuresAppEpoch: false,
     series: "0.5",
   };
 }

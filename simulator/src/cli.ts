@@ -219,7 +219,7 @@ function appOptions(): readonly Option[] {
       .default(defaultAppCompose, "a minimal file"),
     new Option(
       "--agent-version <version>",
-      "the agent to emulate: 0.5.4 to 0.5.11, or 0.6.0 to 0.6.5",
+      "the agent to emulate: 0.5.4 to 0.5.11, or 0.6.0 to 0.6.9",
     )
       .argParser(agentVersion)
       .default(parseAgentVersion("0.5.8"), "0.5.8"),

@@ -52,13 +52,13 @@ export async function createInstance(shared: App, name: string): Promise<Instanc
       : { ...shared, ...(await createKeysWithoutKms(shared, provider, name)) };
   const instanceId = app.compose.isAnonymous ? new Uint8Array() : deriveInstanceId(app, name);
   const { appId, compose, composeHash, keyProviderInfo, settings } = app;
-  const { agentVersion, image } = settings;
+  const { agentVersion, image, appEpoch } = settings;
   const facts = { agentVersion, image, appId, composeHash, instanceId, keyProviderInfo };
   return {
     app,
     name,
     instanceId,
-    events: [...bootLog({ ...facts, ...compose, hasKms: provider === "kms" })],
+    events: [...bootLog({ ...facts, ...compose, appEpoch, hasKms: provider === "kms" })],
     firstEvidence: [],
     tdxModuleUpdates: [],
     demoCertificate: await issueLeaf(app.authority, { subject: "demo", clientAuth: true }),

@@ -100,7 +100,7 @@ function parseHex(text: string, byteCount: number): Uint8Array {
 export function agentVersion(text: string): AgentVersion {
   const version = parseAgentVersion(text);
   if (version === null)
-    throw new InvalidArgumentError("Expected 0.5.4 to 0.5.11, or 0.6.0 to 0.6.5.");
+    throw new InvalidArgumentError("Expected 0.5.4 to 0.5.11, or 0.6.0 to 0.6.9.");
   return version;
 }
 

@@ -79,7 +79,7 @@ test.each([
   [["--tcp-port", "65535"], "leaves no ports for 3 instances"],
   [["--app-id", "0x12"], "Expected 40 hex digits"],
   [["--app-compose", "/nowhere"], "Expected a file with a JSON object"],
-  [["--agent-version", "0.7.0"], "Expected 0.5.4 to 0.5.11, or 0.6.0 to 0.6.5"],
+  [["--agent-version", "0.7.0"], "Expected 0.5.4 to 0.5.11, or 0.6.0 to 0.6.9"],
   [["--quote-ms", "1s"], "Expected a whole number from 0 to 60000"],
   [["--event-log", "some"], "Allowed choices are real, full"],
   [["--socket-mode", "999"], "Expected three octal digits"],

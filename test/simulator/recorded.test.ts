@@ -29,10 +29,14 @@ function toShape(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([name, inner]) => [name, toShape(inner)]));
 }
 
-/** The named events, with the lengths of their texts. The number of the others depends on the firmware. */
+/**
+ * The named events, with the lengths of their texts. The number of the others depends on the firmware.
+ * The recorded guest is a build from before 0.6.0, which does not measure `storage-encrypted` yet.
+ */
 function describeLog(log: readonly EventLogEntry[]) {
   return log
     .filter(({ event, event_payload }) => event !== "" || event_payload !== "")
+    .filter(({ event }) => event !== "storage-encrypted")
     .map(({ digest, event_payload, preimage, ...rest }) => ({
       ...rest,
       lengths: [digest.length, event_payload.length, preimage?.length],

@@ -8,7 +8,7 @@ import { parseCommandLine } from "../../simulator/src/cli.ts";
 import type { SimulatorSettings } from "../../simulator/src/simulator.ts";
 import { agentVersion, call, field, startSeries06, startTestSimulator } from "./support.ts";
 
-type Event = { readonly event: string; readonly version?: number };
+type Event = { readonly event: string; readonly event_payload: string; readonly version?: number };
 
 async function fetchEvidence(compose: object, overrides: Partial<SimulatorSettings> = {}) {
   const reply = await call((await startSeries06(compose, overrides)).socket, "/GetQuote");
@@ -56,6 +56,23 @@ test.each([undefined, 2])("a log with event_log_version %s replays", async (vers
   const names = events.map(({ event }) => event);
   expect(names).toEqual(expect.arrayContaining(["acpi-rsdp", "gpu-policy-hash", "os-image-hash"]));
   expect(names).not.toContain("mr-kms");
+});
+
+test.each([
+  ["0.6.6", []],
+  ["0.6.7", [["app-epoch", "00000102"]]],
+  ["0.6.9", [["app-epoch", "00000102"]]],
+])("the log of %s replays, and has the events %j after the key provider", async (text, added) => {
+  const settings = { agentVersion: agentVersion(text), appEpoch: 258 };
+  const { events, failed } = await fetchEvidence({ kms_enabled: true }, settings);
+  expect(failed).toEqual([]);
+  const last = events.slice(events.findIndex(({ event }) => event === "key-provider") + 1);
+  expect(last.map(({ event, event_payload }) => [event, event_payload])).toEqual([
+    ...added,
+    ["storage-fs", "7a6673"],
+    ["storage-encrypted", "31"],
+    ["system-ready", ""],
+  ]);
 });
 
 test("the fault wrong-event-log also breaks the log of 0.6", async () => {

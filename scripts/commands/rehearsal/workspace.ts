@@ -100,7 +100,7 @@ export async function createWorkspace(options: WorkspaceOptions): Promise<string
   const fault = `curl -sS --fail-with-body --noproxy '*' -X PUT --data-raw "$*" ${machinesUrl}/cloud`;
   await writeFile(
     join(dir, cloudScript),
-    `# Takes a machine's name or "machines" to kill hosts, a gateway's domain to stop it, or "images" to delist the OS images.\n${fault}\n`,
+    `# Takes a machine's name or "machines" to kill hosts, a gateway's domain to stop it, "images" to delist the OS images, or "firmware" to change a device id.\n${fault}\n`,
   );
   return running.script;
 }

@@ -13,7 +13,7 @@ import { printError } from "../../lib/terminal.ts";
 import { createViemActions } from "../../lib/viem.ts";
 import { hasCode } from "../../operations/deploy/sendSteps.ts";
 import { computeComposeHash } from "../../operations/release/composeHash.ts";
-import { productionAgentArgs } from "../agents.ts";
+import { listAgentArgs } from "./simulatedImages.ts";
 import { type AppAgent, buildAppCompose, startAppAgent } from "../app/agent.ts";
 import { inTurn } from "../app/grantRoles.ts";
 import { type Boot, findKmsRefusal, readRootEpoch } from "./kms.ts";
@@ -48,7 +48,7 @@ export async function bootAppCvm(rehearsal: RunningRehearsal, app: AppCvm): Prom
     throw new Error(`the KMS gives ${name} no keys with the OS image ${osImageHash}: ${refusal}`);
   printError(`${name} boots on ${device}, with the OS image ${osImageHash}.`);
   const args = ["--app-id", appId, "--device", device, "--os-image-hash", osImageHash.slice(2)];
-  args.push("--root-epoch", `${await readRootEpoch(boot)}`, ...productionAgentArgs);
+  args.push("--root-epoch", `${await readRootEpoch(boot)}`, ...listAgentArgs(osImageHash));
   return await startAppAgent(name, args, appCompose);
 }
 

@@ -1,4 +1,5 @@
 /** What break-cloud.sh does to the simulated Phala Cloud and the gateways of a running rehearsal. */
+import type { SimulatedCvm } from "./cvms.ts";
 import type { Simulation } from "./faults.ts";
 import { describeNode, type PhalaConditions } from "./phalaCatalog.ts";
 import { successorImage } from "./simulatedImages.ts";
@@ -17,12 +18,32 @@ export async function breakCloud(simulation: Simulation, target: string): Promis
   const machines = [...new Set(cvms.all.map(({ machine }) => machine))].filter(
     (machine) => !cloud.deadHosts.has(machine),
   );
-  const targets = ["images", "machines", ...machines, ...domains];
+  if (target === "firmware") {
+    const [first] = cvms.all.filter(({ machine }) => machines.includes(machine));
+    if (first === undefined) throw new Error("error: expected a machine with a CVM\n");
+    updateFirmware(cloud, cvms.all, first.machine);
+    return `${first.machine} has restarted with another device id, so its CVMs get no keys.\n`;
+  }
+  const targets = ["firmware", "images", "machines", ...machines, ...domains];
   if (!targets.includes(target))
     throw new Error(`error: expected one of ${targets.join(", ")}; got "${target}"\n`);
   const dying = target === "machines" ? machines : [target];
   const lines = await Promise.all(dying.map((machine) => killHost(simulation, cloud, machine)));
   return lines.join("");
+}
+
+/** The machine gets another device id, and restarts its CVMs. */
+export function updateFirmware(
+  { updatedDevices }: PhalaConditions,
+  cvms: readonly SimulatedCvm[],
+  machine: string,
+): void {
+  const device = `${updatedDevices.get(machine) ?? machine}-updated`;
+  updatedDevices.set(machine, device);
+  for (const cvm of cvms.filter((one) => one.machine === machine)) {
+    cvm.device = device;
+    cvm.start();
+  }
 }
 
 function delistImages({ listedImages }: PhalaConditions): string {
@@ -38,7 +59,7 @@ async function killHost(
   machine: string,
 ): Promise<string> {
   cloud.deadHosts.set(machine, { status: "running", isOffered: true });
-  const added = describeNode(cloud.machineCount);
+  const added = describeNode(cloud.machineCount, cloud);
   cloud.machineCount += 1;
   // A gateway under another domain runs elsewhere.
   gateway.lose(`${machine}.localhost`);

@@ -15,8 +15,10 @@ export type CvmSettings = {
   readonly name: string;
   /** 40 hex digits. */
   readonly appId: string;
-  /** The name of the machine, and of its device. */
+  /** The name of the machine, and by default of its device. */
   readonly machine: string;
+  /** The name of its device, once a firmware update has given the machine another id. */
+  device?: string | undefined;
   /** The domain of the machine's gateway. */
   readonly domain: string;
   /** The image, the file and the encrypted environment for the next boot. */
@@ -133,7 +135,7 @@ async function createCvm(
   async function boot(): Promise<"running"> {
     const { appCompose, encryptedEnv, sealedEnv } = cvm;
     await shutDown();
-    cvm.instanceId = await machine.startGuest(appCompose, cvm.image.hash);
+    cvm.instanceId = await machine.startGuest(appCompose, cvm.image.hash, cvm.device);
     const environment = sealedEnv
       ? await openEnvironment(appId, sealedEnv)
       : decryptEnvironment(appId, encryptedEnv);

@@ -10,13 +10,14 @@ import { createGuestAgent } from "../../../node/src/tee/own/agent.ts";
 import { attestationRoot, guestSocket } from "../../clusterAccess/layout.ts";
 import { getNodePorts, host } from "../../clusterAccess/ports.ts";
 import { fetchMemberState } from "../../operations/provision/memberState.ts";
-import { areAgentsListening, productionAgentArgs } from "../agents.ts";
+import { areAgentsListening } from "../agents.ts";
 import { checkHealth } from "../node.ts";
 import type { Container } from "./container.ts";
 import { type Boot, findKmsRefusal, readRootEpoch, requireKeyProvider } from "./kms.ts";
 import { localhostNamesModule } from "./localhostNames.ts";
 import type { Exit, Processes } from "./processes.ts";
 import type { FindNodeArguments } from "./serviceFiles.ts";
+import { hasNewestGuest, listAgentArgs } from "./simulatedImages.ts";
 
 export type MachineOptions = Boot & {
   readonly name: string;
@@ -36,8 +37,8 @@ export type Machine = {
   readonly healthFile: string;
   /** Its addresses on this machine, as the variables of a member without a gateway. */
   readonly addresses: { readonly ENDPOINT: string; readonly PEER_ENDPOINT: string };
-  /** Boots the file without starting a container. @returns the instance id. @throws Error if the KMS refuses the boot */
-  startGuest(appCompose: string, osImageHash?: Boot["osImageHash"]): Promise<string>;
+  /** Boots the file without starting a container. @returns the instance id. @throws Error if the KMS or the guest refuses the boot */
+  startGuest(appCompose: string, osImageHash?: Boot["osImageHash"], device?: string): Promise<string>;
   /** Runs another container in place of the node, under the same measured file, and resolves once it has exited. */
   runInstead(container: Container): Promise<Exit>;
   /** Starts a node that is called only through a gateway. Resolves once its process runs. */
@@ -55,7 +56,7 @@ export async function createMachine(
   processes: Processes,
   options: MachineOptions,
 ): Promise<Machine> {
-  const { name, number, scratch, basePort, contract, device } = options;
+  const { name, number, scratch, basePort, contract } = options;
   const ports = getNodePorts(basePort, number);
   const { http, peer } = ports;
   const [url, agent, disk] = [`https://${host}:${http}`, `${name}-agent`, join(scratch, name)];
@@ -63,22 +64,25 @@ export async function createMachine(
   await mkdir(join(disk, "keys"), { recursive: true });
 
   const ownVariables = getOwnVariables(options, disk);
+  const openDisk = createDiskLock();
 
   async function startGuest(
     appCompose: string,
     osImageHash = options.osImageHash,
+    device = options.device,
   ): Promise<string> {
-    const refusal = await findKmsRefusal({ ...options, osImageHash }, appCompose);
+    const refusal = await findKmsRefusal({ ...options, osImageHash, device }, appCompose);
     if (refusal !== null) throw new Error(`the KMS gives ${name} no keys: ${refusal}`);
     const rootEpoch = await readRootEpoch(options);
     requireKeyProvider(appCompose, rootEpoch);
+    openDisk(rootEpoch, osImageHash);
     const file = join(disk, "app-compose.json");
     await writeFile(file, appCompose);
     await processes.start(agent, [
       ...[processes.programs.simulatorMain, "--socket-dir", scratch],
       ...["--instance", name, "--device", device],
       ...["--app-id", contract, "--app-compose", file, "--os-image-hash", osImageHash.slice(2)],
-      ...["--root-epoch", `${rootEpoch}`, ...productionAgentArgs],
+      ...["--root-epoch", `${rootEpoch}`, ...listAgentArgs(osImageHash)],
     ]);
     const agents = { socketDir: scratch, nodes: [name], pccsPort: null };
     await processes.waitFor(agent, async () =>
@@ -140,6 +144,16 @@ export async function createMachine(
       await processes.stop(name);
       await processes.stop(agent);
     },
+  };
+}
+
+/** A disk's header names the root of its key. Only a guest before dstack 0.6.7 moves a disk to a later root. */
+function createDiskLock(): (rootEpoch: number, osImageHash: string) => void {
+  let diskEpoch: number | null = null;
+  return (rootEpoch, osImageHash) => {
+    if ((diskEpoch ?? rootEpoch) !== rootEpoch && hasNewestGuest(osImageHash))
+      throw new Error(`the data disk has keys of root epoch ${diskEpoch}, and is not migrated`);
+    diskEpoch = rootEpoch;
   };
 }
 

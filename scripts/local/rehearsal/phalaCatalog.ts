@@ -34,6 +34,10 @@ export type PhalaConditions = {
   readonly deadHosts: Map<string, DeadHost>;
   /** The names of the machines that have no room for another CVM. */
   readonly fullMachines: Set<string>;
+  /** By a machine's name, the name of its device after a firmware update. */
+  readonly updatedDevices: Map<string, string>;
+  /** The name of the KMS contract in requests. */
+  kmsSlug: string;
   /** For how long after the first request about an app the KMS does not know that app. */
   kmsLagMs: number;
   /** The account's limit. */
@@ -52,6 +56,8 @@ export function createPhalaConditions(machineCount = 2): PhalaConditions {
     listedImages: new Set([...simulatedImages, newerImage].map(({ name }) => name)),
     deadHosts: new Map(),
     fullMachines: new Set(),
+    updatedDevices: new Map(),
+    kmsSlug: "base",
     kmsLagMs: 0,
     cvmCountMax: Math.min(cvmsPerMachine * machineCount, nodeCountMax),
     mayReadUsage: true,
@@ -89,7 +95,7 @@ export function getImageSlug({ name, hash }: CvmSettings["image"]): string {
 
 export function createPhalaCatalog({ kms, gatewayPort, dishonesty, conditions }: CatalogOptions) {
   const listNodes = () =>
-    Array.from({ length: conditions.machineCount }, (_, at) => describeNode(at));
+    Array.from({ length: conditions.machineCount }, (_, at) => describeNode(at, conditions));
   const kmsInfo = {
     id: "kms_simulated",
     slug: "kms-base-prod2",
@@ -138,6 +144,18 @@ export function createPhalaCatalog({ kms, gatewayPort, dishonesty, conditions }:
     listNodes,
     kmsInfo,
     listImages,
+    describeKmsContracts() {
+      const items = [
+        { id: "kc_central", slug: "phala", contract_address: "phala", chain_id: 0 },
+        {
+          id: kms_contract_id,
+          slug: conditions.kmsSlug,
+          contract_address: kms,
+          chain_id: kmsInfo.chain_id,
+        },
+      ];
+      return { items, total: items.length, page: 1, page_size: 100, pages: 1 };
+    },
     describeAvailable: () => ({ ...describeTeepods(), kms_list: [kmsInfo] }),
     describeResources: () => ({
       ...describeTeepods(),
@@ -177,7 +195,7 @@ export function createPhalaCatalog({ kms, gatewayPort, dishonesty, conditions }:
   };
 }
 
-export function describeNode(at: number) {
+export function describeNode(at: number, { updatedDevices }: PhalaConditions) {
   const name = `prod${at + 1}`;
   // One machine uses a gateway that the catalog does not name.
   const hasGateway = name !== "prod3";
@@ -187,7 +205,7 @@ export function describeNode(at: number) {
     hasGateway,
     node_id: at + 1,
     teepod_id: at + 21,
-    deviceId: getDeviceId(name).slice(2),
+    deviceId: getDeviceId(updatedDevices.get(name) ?? name).slice(2),
     domain: hasGateway ? `${name}.localhost` : "other.localhost",
   };
 }

@@ -43,7 +43,7 @@ export async function prepareCvm(cloud: Cloud, body: unknown) {
     kms_contract = kmsInfo.kms_contract_address,
     ...request
   } = requestSchemas.prepareCvm.parse(body);
-  if (kms !== "BASE" || kms_contract !== kmsInfo.kms_contract_address)
+  if (kms !== cloud.conditions.kmsSlug || kms_contract !== kmsInfo.kms_contract_address)
     throw new Refusal(400, "ERR-02-011", "KMS not found");
   const type = instanceTypes.find(({ id }) => id === request.instance_type);
   if (type === undefined) throw new Refusal(400, "ERR-02-001", "Instance type not found");
@@ -218,6 +218,7 @@ async function launch(
   const cvm = await cloud.cvms.create({
     ...order,
     appId,
+    device: cloud.conditions.updatedDevices.get(order.machine),
     domain: requireNode(cloud, order.machine).domain,
     image: dishonesty.has("boots-development-image")
       ? requireImage(cloud, developmentImage)

@@ -94,7 +94,7 @@ export const requestSchemas = {
     disk_size: z.int().positive(),
     image: z.string(),
     prefer_dev: z.boolean().optional(),
-    kms: z.enum(["PHALA", "ETHEREUM", "BASE"]),
+    kms: z.string().toLowerCase(),
     kms_contract: address.optional(),
     listed: z.boolean().optional(),
     compose_file: fileSchema.omit({ tproxy_enabled: true }),

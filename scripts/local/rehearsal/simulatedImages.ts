@@ -1,5 +1,6 @@
 /** The OS images that the simulated providers offer, and that the simulated KMS allows. */
 import { productionImages } from "../../operations/release/osImages.ts";
+import { productionAgentArgs } from "../agents.ts";
 
 export const simulatedImages = [
   { name: "dstack-0.5.8", is_dev: false, hash: `0x${"58".repeat(32)}` },
@@ -22,3 +23,15 @@ export const successorImage = {
 } as const;
 
 export const allImages = [...simulatedImages, newerImage, successorImage];
+
+/** The two made-up images behave like dstack 0.6.9, and all others like 0.6.5. */
+export function hasNewestGuest(osImageHash: string): boolean {
+  return [newerImage, successorImage].some(({ hash }) => hash === osImageHash);
+}
+
+/** The simulator's options for the guest agent of this image. */
+export function listAgentArgs(osImageHash: string): readonly string[] {
+  return hasNewestGuest(osImageHash)
+    ? ["--agent-version", "0.6.9", "--quote-ms", "5"]
+    : productionAgentArgs;
+}

@@ -2,8 +2,8 @@
  * Phala Cloud's API, as far as `deploy` needs it. Nobody has compared it with the real service. It follows these sources
  * of API version 2026-11-11, which were read on 31 December 2026:
  *
- * - Phala-Network/phala-cloud: 51be05b1, 155f024b, 0297e5d2, ea27a68d, 160ea245, 3a1655ca and 2a81b372
- * - Phala-Network/phala-docs: 2adce111, 05397839, b0f7a383 and 05512d9d
+ * - Phala-Network/phala-cloud: 51be05b1, 155f024b, 0297e5d2, ea27a68d, 160ea245, 3a1655ca, 2a81b372 and 45725e63
+ * - Phala-Network/phala-docs: 2adce111, 05397839, b0f7a383, 05512d9d and 1892b37
  * - Phala-Network/phala-pay: 0ca65c13 and 6b18c168, which describe a real deployment in November 2026
  *
  * The sources leave some things open, so the simulation assumes the following:
@@ -88,9 +88,9 @@ function createAccountRoutes({ catalog, cvms, conditions, dishonesty }: Service)
       if (!conditions.mayReadUsage) throw new Refusal(403, null, "Forbidden");
       return json(catalog.describeQuotas(cvms.all.length));
     })
+    .get("/kms", ({ json }) => json(catalog.describeKmsContracts()))
     .get("/kms/:kms/pubkey/:appId", async ({ req, json }) => {
-      const { id, kms_type } = catalog.kmsInfo;
-      if (![id, kms_type].includes(req.param("kms"))) throw new Refusal(404, null, "KMS not found");
+      if (![catalog.kmsInfo.id, conditions.kmsSlug].includes(req.param("kms"))) throw new Refusal(404, null, "KMS not found");
       const appId = appIdSchema.parse(req.param("appId"));
       const firstMs = firstRequestsMs.getOrInsertComputed(appId, () => performance.now());
       if (performance.now() - firstMs < conditions.kmsLagMs)
@@ -200,7 +200,8 @@ function describeStatus(service: Service, cvm: SimulatedCvm) {
 }
 
 function describeCvm(service: Service, cvm: SimulatedCvm, requestUrl: string) {
-  const { resources, gatewayPort, logSignature } = service;
+  const { resources, gatewayPort, logSignature, catalog } = service;
+  const node = catalog.listNodes().find(({ name }) => name === cvm.machine);
   return {
     ...describeStatus(service, cvm),
     id: `cvm_${cvm.id.slice(0, 8)}`,
@@ -211,7 +212,7 @@ function describeCvm(service: Service, cvm: SimulatedCvm, requestUrl: string) {
     compose_hash: hashFile(cvm.appCompose),
     resource: resources.get(cvm) ?? {},
     os: { name: cvm.image.name, os_image_hash: cvm.image.hash.slice(2) },
-    node_info: { object_type: "node", name: `${cvm.machine}-vmm` },
+    node_info: { object_type: "node", name: `${cvm.machine}-vmm`, device_id: node?.deviceId },
     gateway: { base_domain: `${cvm.domain}:${gatewayPort}` },
     logs: { serial: new URL(`/logs/${cvm.id}/serial?signature=${logSignature}`, requestUrl).href },
   };

@@ -18,13 +18,14 @@ export type BootFacts = Pick<Compose, "eventLogVersion" | "initScripts"> & {
   readonly instanceId: Uint8Array;
   readonly keyProviderInfo: string;
   readonly hasKms: boolean;
+  readonly appEpoch?: number;
 };
 
 const empty = new Uint8Array();
 
 /** The complete log at the moment the app starts. */
 export function bootLog(facts: BootFacts): readonly MeasuredEvent[] {
-  const { measuresStorage, series } = facts.agentVersion;
+  const { measuresStorage, measuresAppEpoch, series } = facts.agentVersion;
   const version = series === "0.6" ? facts.eventLogVersion : 1;
   const measure = (name: string, payload: Uint8Array = empty) =>
     runtimeEvent(name, payload, version);
@@ -38,6 +39,8 @@ export function bootLog(facts: BootFacts): readonly MeasuredEvent[] {
     ...(series === "0.5" ? [measure("mr-kms", hashText("dstack-cluster simulator: kms"))] : []),
     measure("os-image-hash", facts.image.osImageHash),
   ];
+  const appEpoch = Buffer.alloc(4);
+  appEpoch.writeUInt32BE(facts.appEpoch ?? 0);
   return [
     ...facts.image.bootEvents,
     measure("system-preparing"),
@@ -48,7 +51,9 @@ export function bootLog(facts: BootFacts): readonly MeasuredEvent[] {
     measure("boot-mr-done"),
     ...(facts.hasKms ? fromKms : []),
     measure("key-provider", utf8ToBytes(facts.keyProviderInfo)),
+    ...(facts.hasKms && measuresAppEpoch ? [measure("app-epoch", appEpoch)] : []),
     ...(measuresStorage ? [measure("storage-fs", utf8ToBytes("zfs"))] : []),
+    ...(series === "0.6" ? [measure("storage-encrypted", utf8ToBytes("1"))] : []),
     measure("system-ready"),
   ];
 }

@@ -101,7 +101,7 @@ function respond(model: Model, cvm: ModelCvm, path: string): readonly [number, o
       composeHash: hashFile(cvm.appCompose),
       osImageHash: cvm.image.hash.slice(2),
     };
-    const pck = { deviceId: getDeviceId(cvm.machine).slice(2) };
+    const pck = { deviceId: getDeviceId(cvm.device ?? cvm.machine).slice(2) };
     return [200, { pck, log: { facts }, proof: { keyProof: identity.proof } }];
   }
   if (path !== "/status") return [404, { detail: "the model has no such route" }];

@@ -134,7 +134,7 @@ async function boot(model: Model, cvm: ModelCvm): Promise<void> {
 function findRefusal({ chain, kms }: Model, cvm: ModelCvm, blockTag: "latest" | "finalized") {
   const app = { rpc: `${chain.url}${modelPath}`, kms, contract: `0x${cvm.appId}` } as const;
   return findKmsRefusal(
-    { ...app, device: cvm.machine, osImageHash: cvm.image.hash, blockTag },
+    { ...app, device: cvm.device ?? cvm.machine, osImageHash: cvm.image.hash, blockTag },
     cvm.appCompose,
   );
 }
