@@ -142,3 +142,14 @@ test.each([
 ])("%s is refused, and the error says where", (_, text, position) => {
   expect(() => readEventLog(text)).toThrow(position);
 });
+
+test("a colon in a name cannot hide a boot event, but an app's own event may have one", () => {
+  const toHex = (text: string) => Buffer.from(text).toString("hex");
+  const shifted = runtime('key-provider:{"name"', toHex('"kms"}'));
+  expect(eventDigest(shifted.event, shifted.event_payload)).toEqual(
+    eventDigest("key-provider", toHex('{"name":"kms"}')),
+  );
+  expect(() => read([shifted, runtime("system-ready")])).toThrow("a colon in its name");
+  const log = [runtime("app-id", appId), runtime("system-ready"), runtime("app:started")];
+  expect(read(log).facts.appId).toBe(appId);
+});
