@@ -74,6 +74,11 @@ export function openReplay(path: string): Replay {
           const [, appId] = /\/pubkey\/(\w+)$/.exec(pathname) ?? [];
           if (appId !== undefined && !queues.has(identify(request)))
             return Response.json(signEnvironmentKey(appId));
+          // One that was saved up to 0.7.0 lacks the list of KMS contracts.
+          if (pathname.endsWith("/kms") && !queues.has(identify(request))) {
+            const { chainId: chain_id, kms: contract_address } = recorder.plan ?? {};
+            return Response.json({ items: [{ slug: "recorded", chain_id, contract_address }] });
+          }
           const detail = `the replay ends here: the report has no further reply to ${method} ${pathname}`;
           end(new Error(detail));
           return Response.json({ detail }, { status: 410 });

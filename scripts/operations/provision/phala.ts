@@ -7,6 +7,7 @@ import { encryptEnvVars } from "@phala/dstack-sdk/encrypt-env-vars";
 import { verifyEnvEncryptPublicKeyLegacy } from "@phala/dstack-sdk/verify-env-encrypt-public-key";
 import * as Hex from "ox/Hex";
 import { z } from "zod";
+import { phalaKmsContracts } from "../../contracts/phalaKms.ts";
 import { UsageError } from "../../lib/command.ts";
 import type { Bytes32, Deployment } from "../deploy/deployment.ts";
 import { readEnvironment } from "../deploy/files.ts";
@@ -38,15 +39,13 @@ export type PhalaOptions = Pick<Deployment, "chainId" | "kms" | "values" | "furt
 };
 
 type Fields = Readonly<Record<string, unknown>>;
-type Context = PhalaOptions & CvmReader & ImageSlugs & { readonly kmsType: string };
+type Context = PhalaOptions & CvmReader & ImageSlugs & { kmsSlug?: string };
 
 const kmsLagMsMax = 45 * 60_000;
-const kmsTypes: Readonly<Record<number, string>> = { 1: "ethereum", 8453: "base" };
 
 /** @throws UsageError */
 export async function openPhala(options: PhalaOptions): Promise<Provider> {
-  const kmsType = kmsTypes[options.chainId];
-  if (kmsType === undefined) {
+  if (phalaKmsContracts[options.chainId] === undefined) {
     throw new UsageError(
       `--rpc is on chain ${options.chainId}: expected Ethereum or Base, where Phala Cloud has a KMS`,
     );
@@ -55,7 +54,6 @@ export async function openPhala(options: PhalaOptions): Promise<Provider> {
   const context: Context = {
     ...options,
     api,
-    kmsType,
     instanceIds: new Map(),
     machineNames: new Map(),
     imageSlugs: new Map(),
@@ -98,6 +96,32 @@ function buildComposeFile({ appCompose }: Pick<App, "appCompose">): Fields {
   return { pre_launch_script: "", ...parseAppCompose(Buffer.from(appCompose)) };
 }
 
+const kmsContractsSchema = z.object({
+  items: z.array(
+    z.object({
+      slug: z.string().nullable(),
+      chain_id: z.number(),
+      contract_address: hexSchema(20).nullable().catch(null),
+    }),
+  ),
+});
+
+/** Requests name a KMS contract by its slug, and one chain may have several such contracts. */
+async function fetchKmsSlug(context: Context, attempts?: number): Promise<string> {
+  const { api, chainId, kms, kmsSlug } = context;
+  if (kmsSlug !== undefined) return kmsSlug;
+  const request = { action: "list its KMS contracts", path: "/kms?page_size=100" };
+  const { items } = await api.query(request, kmsContractsSchema, attempts);
+  const { slug } =
+    items.find((item) => item.chain_id === chainId && item.contract_address === kms) ?? {};
+  if (!slug)
+    throw new HopelessError(
+      `Phala Cloud lists no KMS with the contract ${kms} on chain ${chainId}: check --kms`,
+    );
+  context.kmsSlug = slug;
+  return slug;
+}
+
 const preparationSchema = z.object({
   token: z.string(),
   compose_hash: hexSchema(32),
@@ -113,10 +137,11 @@ const preparationSchema = z.object({
 
 /** A request to /cvms without a token or a compose hash creates nothing. */
 async function prepareCvm(
-  { api, chainId, kms, kmsType, values, furtherServices }: Context,
+  context: Context,
   app: Pick<App, "contract" | "appCompose">,
   { member, machine, image }: Placement,
 ) {
+  const { api, chainId, kms, values, furtherServices } = context;
   const { disk } = chooseMachineSize(values);
   // Phala Cloud refuses this field for a new CVM, and adds it to the file itself.
   const { tproxy_enabled: _, ...file } = buildComposeFile(app);
@@ -127,7 +152,7 @@ async function prepareCvm(
     disk_size: disk,
     image: image.name,
     prefer_dev: false,
-    kms: kmsType.toUpperCase(),
+    kms: await fetchKmsSlug(context),
     kms_contract: kms,
     listed: false,
     compose_file: file,
@@ -334,13 +359,15 @@ const signedKeySchema = z.object({ public_key: hexSchema(32), signature: hexSche
 
 /** The environment holds API keys, so it is encrypted only to a key that the KMS's root has signed. */
 async function fetchEnvironmentKey(
-  { api, kmsType }: Context,
+  context: Context,
   { contract, kmsRoot }: App,
   attempts?: number,
 ) {
+  const { api } = context;
+  const slug = encodeURIComponent(await fetchKmsSlug(context, attempts));
   const request = {
     action: "fetch the key for the environment",
-    path: `/kms/${kmsType}/pubkey/${contract.slice(2)}`,
+    path: `/kms/${slug}/pubkey/${contract.slice(2)}`,
   };
   const { public_key: key, signature } = await api.query(request, signedKeySchema, attempts);
   const signer = verifyEnvEncryptPublicKeyLegacy(

@@ -388,6 +388,22 @@ test.each([
   await expect(create(1)).rejects.toThrow(code);
 });
 
+test("requests name the KMS contract by the slug that the cloud lists for its address", async () => {
+  const { create, conditions, cvms } = await createCloud();
+  conditions.kmsSlug = "fast-eth";
+  await create(1);
+  expect(cvms.all).toHaveLength(1);
+});
+
+test("a KMS contract that the cloud does not list is refused by the free checks", async () => {
+  const { provider, place, intercept } = await createCloud();
+  const items = [{ slug: "eth", chain_id: 1, contract_address: kms }];
+  intercept(async ({ path }, forward) => (path === "/kms" ? Response.json({ items }) : forward()));
+  await expect(provider.offerCvm(makeApp(), place(1))).rejects.toThrow("lists no KMS");
+  const [check] = provider.checkKeys(makeApp(), [{ machine: "prod1", image: oldImage.name }]);
+  await expect(check).rejects.toThrow("lists no KMS");
+});
+
 test("a further member waits until the first CVM has settled", async () => {
   const { create, intercept, cvms } = await createCloud();
   await create(1);
