@@ -8,12 +8,17 @@ import {
   warnOfOwnEndpoint,
 } from "../../operations/deploy/nodeEndpoints.ts";
 import { checkPccs } from "../../operations/doctor/machine.ts";
+import {
+  adviseNewDevice,
+  findChangedDevices,
+} from "../../operations/provision/changedDevices.ts";
 import { buildEnvironment } from "../../operations/provision/memberEnvironment.ts";
 import {
   findEnvironmentProblems,
   findSizeProblems,
 } from "../../operations/provision/memberProblems.ts";
 import { checkRollingUpgrade } from "../../operations/provision/oldMembers.ts";
+import { formatDeployCommand } from "../../operations/provision/readiness.ts";
 import { findHostProblems } from "../../operations/release/startProblems.ts";
 import { checkBoots } from "./checkBoots.ts";
 import type { Mismatches } from "./mismatches.ts";
@@ -29,6 +34,7 @@ export async function checkMembers(
   const { rollout, deployment, placements, outdated, existing } = plan;
   const { options } = plan.run;
   add(findUnknownFiles(plan));
+  add(findUnknownDevices(plan));
   if (outdated.some(({ name }) => !plan.newcomers.includes(name)))
     add(await checkRollingUpgrade(plan.run.rpc, rollout));
   add(await findEnvironmentProblems(rollout, existing));
@@ -74,6 +80,17 @@ function findUnknownFiles({ chain, outdated, newcomers }: ProvisionPlan): readon
         `a member has the compose hash ${hash}, which this folder has never deployed: expected the newest copy of the folder. ` +
         "To replace that file anyway, add the hash to composeHashes in deployment.json",
     );
+}
+
+/** The folder's devices are allowed, or are about to be, or the owner has removed them on purpose. */
+function findUnknownDevices({ run, chain, rollout, existing }: ProvisionPlan): readonly string[] {
+  const { deployment, allowed } = chain;
+  if (deployment.devices === "any") return [];
+  const known = { ...allowed, devices: [...allowed.devices, ...deployment.devices] };
+  const command = formatDeployCommand(run.options.dir, deployment);
+  return findChangedDevices(existing, rollout.machines, known).map(
+    ({ device, found }) => `${found}; ${adviseNewDevice(command, device)}`,
+  );
 }
 
 /** A node starts without them, but writes no backups. */

@@ -10,6 +10,8 @@ import { confirm } from "../../operations/deploy/confirm.ts";
 import { withFolderLock } from "../../operations/deploy/folderLock.ts";
 import type { ProvisionOptions } from "../../operations/deploy/options.ts";
 import { withTimelockWait, withVoteWait } from "../../operations/deploy/timelockWait.ts";
+import { BootError } from "../../operations/provision/awaitMember.ts";
+import { newDeviceAdvice } from "../../operations/provision/changedDevices.ts";
 import { describeRetired } from "../../operations/provision/kmsPin.ts";
 import { LossError } from "../../operations/provision/lostMembers.ts";
 import { HopelessError } from "../../operations/provision/wait.ts";
@@ -108,7 +110,8 @@ async function planAndExecute(run: Run): Promise<Result> {
     const fix = error instanceof HopelessError ? `fix the cause first${orMove}` : null;
     const { wayBack } = plan.rollout;
     const advice = wayBack ? `${wayBack}; otherwise ${fix ?? "fix the cause first"}` : fix;
-    throw new InterruptedRunError([describeError(error), advice].filter(Boolean).join("; "), error);
+    const hint = error instanceof BootError && options.vmm ? newDeviceAdvice : null;
+    throw new InterruptedRunError([describeError(error), hint, advice].filter(Boolean).join("; "), error);
   }
 }
 

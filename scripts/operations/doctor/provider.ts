@@ -1,4 +1,4 @@
-/** Asks the provider whether it could replace a member, or run a recovery, today. All requests are free. */
+/** Asks the provider whether the members can boot, and whether it could replace a member, or run a recovery, today. All requests are free. */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import { membershipReader } from "../../contracts/membership.ts";
@@ -6,12 +6,19 @@ import { describeError } from "../../lib/failure.ts";
 import type { Address, Bytes32, Deployment } from "../deploy/deployment.ts";
 import { readAllowlists } from "../deploy/membership.ts";
 import {
+  adviseNewDevice,
+  findChangedDevices,
+  findDevice,
+  newDeviceAdvice,
+} from "../provision/changedDevices.ts";
+import {
   findDeadMachines,
   findLostMembers,
   formatReplacement,
   type LostMember,
 } from "../provision/lostMembers.ts";
 import { openProvider } from "../provision/openProvider.ts";
+import type { Cvm } from "../provision/provider.ts";
 import {
   formatDeployCommand,
   judgeImage,
@@ -19,9 +26,10 @@ import {
   judgeReplacement,
   listHomes,
   type Readiness,
+  type ReadinessQuery,
 } from "../provision/readiness.ts";
 import { readOwnerDelayMs } from "./chainGrace.ts";
-import { type Diagnosis, doubtful, healthy, unjudged } from "./diagnosis.ts";
+import { type Diagnosis, doubtful, failure, healthy, unjudged } from "./diagnosis.ts";
 import { isCheckout } from "./target.ts";
 
 export type ProviderQuery = {
@@ -36,7 +44,7 @@ const subject =
 /** The time of this many responses limits the whole check, because a provider's client retries for minutes. */
 const timeoutsMax = 3;
 
-/** The results are only advice, so none is a failure. */
+/** Only a member that cannot boot is a failure. The other results are advice. */
 export async function checkProvider(
   rpc: Endpoint,
   query: ProviderQuery,
@@ -87,7 +95,7 @@ async function askProvider(
   const names = Object.keys(members);
   const lost = findLostMembers(names, hosting?.members ?? {}, cvms, provider.name);
   const devices = [
-    ...machines.flatMap(({ device }) => device ?? []),
+    ...[...machines, ...cvms].flatMap(({ device }) => device ?? []),
     ...(deployment.devices === "any" ? [] : deployment.devices),
   ];
   const lists = await readAllowlists(rpc, contract, {
@@ -109,10 +117,32 @@ async function askProvider(
   const isDelayed = (await readOwnerDelayMs(rpc, contract)) > 0;
   return [
     ...checkLost(lost, { own: names.length, all: memberCount }, query.command),
+    ...checkBoots({ ...query, allowed: lists }, cvms, deployment.requestedDevices),
     image,
     toDiagnosis("room to recover", judgeRecoveryRoom(query, problems)),
     ...(isDelayed ? [toDiagnosis("replacement", judgeReplacement({ ...query, memberCount }))] : []),
   ];
+}
+
+/** The check of the contract reports a device of the folder that the owner has removed. */
+function checkBoots(
+  { deployment: { members, hosting, devices }, machines, allowed, command }: ReadinessQuery,
+  cvms: readonly Cvm[],
+  requested: readonly Bytes32[] = [],
+): readonly Diagnosis[] {
+  const hosted = Object.keys(members).flatMap((name) =>
+    cvms.filter(({ id }) => id === hosting?.members[name]?.cvm).map((cvm) => ({ name, cvm })),
+  );
+  const changed = findChangedDevices(hosted, machines, allowed)
+    .filter(({ device }) => !devices.includes(device) || requested.includes(device))
+    .map(({ device, found }) => failure("device id", found, adviseNewDevice(command, device)));
+  const unexplained = hosted
+    .filter(({ cvm }) => cvm.state === "stopped" && cvm.bootError !== null)
+    .filter(({ cvm }) => findDevice(cvm, machines) === null)
+    .map(({ name, cvm }) =>
+      failure(`${name}: boot`, `${cvm.bootError}`, `run \`${command}\`; ${newDeviceAdvice}`),
+    );
+  return [...changed, ...unexplained];
 }
 
 function checkLost(

@@ -95,11 +95,13 @@ export function findCvmProblem(
   return `its CVM is unreachable, with the status "${status}"`;
 }
 
-export function createBootError({ name, cvm }: Member): HopelessError {
+export class BootError extends HopelessError {}
+
+export function createBootError({ name, cvm }: Member): BootError {
   const cause =
     cvm.bootError ??
     "the provider's boot log has the cause, such as a file, OS image or machine that the contract does not allow";
-  return new HopelessError(`the CVM of ${name}, ${cvm.id}, does not boot: ${cause}`);
+  return new BootError(`the CVM of ${name}, ${cvm.id}, does not boot: ${cause}`);
 }
 
 /** An outdated member may still start after its update. @throws HopelessError */

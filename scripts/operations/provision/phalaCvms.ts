@@ -28,7 +28,9 @@ const infoSchema = z.object({
   in_progress: z.boolean().nullish(),
   progress: z.object({ target: z.string().nullish() }).nullish(),
   deleted_at: z.string().nullish(),
-  node_info: z.object({ name: z.string().nullish() }).nullish(),
+  node_info: z
+    .object({ name: z.string().nullish(), device_id: hexSchema(32).nullable().catch(null) })
+    .nullish(),
   gateway: z.object({ base_domain: z.string().nullish() }).nullish(),
   os: z
     .object({ os_image_hash: hexSchema(32) })
@@ -74,6 +76,7 @@ async function toCvm(
     id,
     name,
     machine: machineNames.get(node.name) ?? node.name,
+    ...(node.device_id === null ? {} : { device: node.device_id }),
     state: isStopped ? "stopped" : isSettled ? settledState : "changing",
     status: toLine(status),
     composeHash,

@@ -28,6 +28,8 @@ export type Cvm = {
   /** From `nameCvm`, if the provider reports it. */
   readonly name?: string;
   readonly machine: string;
+  /** Its machine's device, if the provider reports that with the CVM. */
+  readonly device?: Bytes32;
   /**
    * It is "changing" only while the provider reports an operation. If it is "unreachable", its host is dead, or its guest
    * has not started yet.

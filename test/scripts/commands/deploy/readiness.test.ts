@@ -4,6 +4,8 @@ import { expect, test, vi } from "vitest";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
 import { errorResponse } from "../../../../scripts/local/network/providers.ts";
 import { startRpcProxy } from "../../../../scripts/local/network/rpcProxy.ts";
+import { updateFirmware } from "../../../../scripts/local/rehearsal/cloudFaults.ts";
+import { getDeviceId } from "../../../../scripts/local/rehearsal/kms.ts";
 import { newerImage } from "../../../../scripts/local/rehearsal/simulatedImages.ts";
 import {
   type Bytes32,
@@ -75,6 +77,39 @@ test("three members on two machines pass, until the account is full or the image
   expect([code, stderr]).toEqual([0, expect.stringContaining("warning: no machine offers")]);
   await bed.deployFully(["--move-to-os-image", newerImage.hash]);
   expect(await listWarnings()).toEqual([]);
+});
+
+test.each(["account", "timelock"] as const)(
+  "doctor and deploy name a changed device id, and their command repairs the cluster of an owner of the kind %s",
+  async (owner) => {
+    await bed.reset({ owner });
+    const { conditions, cvms } = bed.world;
+    updateFirmware(conditions, cvms, "prod1");
+    await bed.pass(60);
+    expect(bed.listServing()).toEqual([]);
+    const option = ["--device", getDeviceId("prod1-updated")];
+    const [failure, ...others] = (await diagnose()).filter(({ result }) => result === "ill");
+    expect([readDeviceOptions(failure?.remedy), others]).toEqual([option, []]);
+    await bed.expectRefusal([], "node1, node3 cannot boot", `${option.join(" ")}\``);
+    expect(await bed.deployFully(option)).toHaveLength(owner === "timelock" ? 2 : 1);
+    expect(bed.listServing()).toEqual(["node1", "node2", "node3"]);
+    expect(await listWarnings()).toEqual([]);
+  },
+);
+
+test("a changed id of an unlisted machine is named, and its member can be replaced without allowing it", async () => {
+  await bed.reset({ owner: "timelock" });
+  const { conditions, cvms } = bed.world;
+  const { machine } = bed.getCvm("node2");
+  const allowed = await listDevices();
+  updateFirmware(conditions, cvms, machine);
+  await bed.pass(60);
+  conditions.deadHosts.set(machine, { status: "unknown", isOffered: false });
+  const id = getDeviceId(`${machine}-updated`);
+  expect((await diagnose()).find(({ result }) => result === "ill")?.remedy).toContain(id);
+  await bed.expectRefusal([], id);
+  expect(await bed.deployFully(replaceSecond)).toHaveLength(1);
+  expect(await listDevices()).toEqual(allowed);
 });
 
 test("a handover allows the spare machine that its plan offers, and a replacement then waits for nothing", async () => {
