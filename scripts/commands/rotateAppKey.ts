@@ -15,7 +15,7 @@ import {
 } from "../operations/deploy/appKeyRotation.ts";
 import { confirmAndSend, printPending } from "../operations/deploy/confirmAndSend.ts";
 import { type Address, readDeployment } from "../operations/deploy/deployment.ts";
-import { newBackupAdvice } from "../operations/deploy/kmsRoots.ts";
+import { newBackupAdvice, restartWarning } from "../operations/deploy/kmsRoots.ts";
 import { settingGoal } from "../operations/deploy/timelockConflicts.ts";
 import { prepareOwnerCall, withOwnerOptions } from "./shared/ownerCall.ts";
 
@@ -31,8 +31,8 @@ const epochMax = 999_999;
 
 const warnings: Readonly<Record<RotationAction, string>> = {
   start:
-    "From now on, a CVM boots only if the KMS and its OS image support app epochs. Running members are not affected. " +
-    "Boot a new CVM first, and run `rotate-app-key cancel` if it gets no keys.",
+    "From now on, a CVM boots only if the KMS and its OS image support app epochs. Running members serve on. " +
+    `${restartWarning} Boot a new CVM first, and run \`rotate-app-key cancel\` if it gets no keys.`,
   finish: `This replaces the members' shared secrets, and the wallets of services. ${newBackupAdvice}`,
   cancel:
     "A CVM that has booted since the start cannot open its disk again. Replace it before it reboots.",

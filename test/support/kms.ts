@@ -2,6 +2,7 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import * as AbiFunction from "ox/AbiFunction";
+import * as Hex from "ox/Hex";
 import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { decodeResult } from "../../node/src/lib/abiDecoding.ts";
 import { developmentKmsAbi } from "../../scripts/contracts/developmentKms.ts";
@@ -29,6 +30,19 @@ export type Kms = {
 };
 
 const abi = developmentKmsAbi;
+
+/** The calls that give a development KMS its second root, under which this OS image may boot. */
+export function listRotationCalls(osImageHash: Hex.Hex): readonly Hex.Hex[] {
+  return [
+    AbiFunction.encodeData(abi, "registerRootEpoch", [
+      developmentCaKey(1),
+      developmentRootKey(1),
+      "",
+    ]),
+    AbiFunction.encodeData(abi, "activateRootEpoch", [1n, Hex.padLeft("0x", 32)]),
+    AbiFunction.encodeData(abi, "addOsImageHash", [osImageHash]),
+  ];
+}
 
 export async function deployKms(anvil: Anvil): Promise<Kms> {
   const program = ["simulator/src/main.ts", "--print-identity"];

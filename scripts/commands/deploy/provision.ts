@@ -12,7 +12,6 @@ import type { ProvisionOptions } from "../../operations/deploy/options.ts";
 import { withTimelockWait, withVoteWait } from "../../operations/deploy/timelockWait.ts";
 import { BootError } from "../../operations/provision/awaitMember.ts";
 import { newDeviceAdvice } from "../../operations/provision/changedDevices.ts";
-import { describeRetired } from "../../operations/provision/kmsPin.ts";
 import { LossError } from "../../operations/provision/lostMembers.ts";
 import { HopelessError } from "../../operations/provision/wait.ts";
 import type { Recorder } from "../../operations/report/recorder.ts";
@@ -119,7 +118,7 @@ async function printPlan(plan: ProvisionPlan): Promise<void> {
   printLine(formatProvisionPlan(plan));
   for (const warning of listPlanWarnings(plan)) printError(`warning: ${warning}`);
   if (plan.rollout.loss) printError(`warning: ${plan.rollout.loss.advice}`);
-  if (plan.retired.length > 0) printError(`warning: ${describeRetired(plan.retired)}`);
+  for (const text of plan.retirements) printError(`warning: ${text}`);
   const removalWarning = await findRemovalWarning(plan);
   if (removalWarning !== null) printError(`warning: ${removalWarning}`);
 }

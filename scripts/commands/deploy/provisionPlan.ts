@@ -20,6 +20,7 @@ import {
   describeRetired,
   requirePresentKey,
 } from "../../operations/provision/kmsPin.ts";
+import { describeOldDisks, findOldDisks } from "../../operations/provision/oldDisks.ts";
 import { createOthersObserver } from "../../operations/provision/otherMembers.ts";
 import type {
   Cvm,
@@ -70,6 +71,8 @@ export type ProvisionPlan = {
   readonly outdated: readonly Member[];
   /** The members whose CVMs can only be replaced. */
   readonly retired: readonly Member[];
+  /** One text for each reason why they can. */
+  readonly retirements: readonly string[];
   /** By their names, the members whose CVMs get another OS image. */
   readonly imageChanges: ReadonlyMap<string, Image>;
   /** Allowed OS images to remove at the end. */
@@ -98,13 +101,9 @@ export async function planProvision(
   const pin = (await attempt(() => chooseKmsPin(rpc, given, draft))) ?? recorded?.pin;
   const retiredHashes = pin?.retiredHashes ?? [];
   const appCompose = await buildSentFile(given.record, deployment, pin);
-  const findMembers = async (composeHash: Bytes32) =>
-    (await attempt(() => listMembers({ ...source, composeHash, retiredHashes }, placed))) ?? [];
   const { hash: recordedHash } = await buildAppCompose(given.record, deployment);
-  const existing = await findMembers(recordedHash);
-  const retired = existing.filter(({ isRetired }) => isRetired);
-  if (retired.length > 0 && !previous?.composeHashes.includes(recordedHash))
-    mismatches.add([`the release and the values cannot change yet: ${describeRetired(retired)}`]);
+  const survey = await surveyMembers(run, draft, { recordedHash, retiredHashes }, mismatches);
+  const { existing, oldDisks, findMembers } = survey;
   if (draft.placements.length > 0) await attempt(() => requirePresentKey(source, retiredHashes));
   const hasNewPin = pin?.kmsCaKey !== recorded?.pin?.kmsCaKey;
   const stale = existing.filter(
@@ -129,7 +128,7 @@ export async function planProvision(
   const { hash: composeHash } = await buildAppCompose(given.record, { ...deployment, hosting });
   if (placements.length + draft.choices.remove.length > 0 && mismatches.isEmpty())
     await attempt(() => requireNoNewUpgrade(previous, hasNewPin ? recordedHash : composeHash));
-  const { oldHashes, ...ending } = await readFormerEntries(run, draft, composeHash, retiredHashes);
+  const { oldHashes, ...ending } = await readFormerEntries(run, draft, composeHash, survey);
   const { formerHashes, formerImages } = ending;
   mismatches.add(ending.holders.refusals);
   const placedImages = placements.map(({ image }) => image.hash);
@@ -164,6 +163,7 @@ export async function planProvision(
       appCompose,
       composeHash,
       retiredHashes,
+      oldDisks,
       bootableHashes: chain.allowed.composeHashes.filter((hash) => !retiredHashes.includes(hash)),
       owner,
       kmsRoot: hosting.kmsRoot,
@@ -182,9 +182,43 @@ export async function planProvision(
     cvmDescription: placements.length === 0 ? null : await attempt(() => provider.describeCvm()),
     existing,
     outdated,
-    retired,
+    retired: survey.retired,
+    retirements: survey.retirements,
     imageChanges: await planImageChanges(run, draft, existing, mismatches),
     ...ending,
+  };
+}
+
+/** Finds the members that have a CVM, and those among them that must not restart. */
+async function surveyMembers(
+  { rpc }: Run,
+  { source, placed, previous, deployment }: Draft,
+  { recordedHash, retiredHashes }: { recordedHash: Bytes32; retiredHashes: readonly Bytes32[] },
+  { add, attempt }: Mismatches,
+) {
+  async function list(composeHash: Bytes32, oldDisks: readonly string[]) {
+    const rollout = { ...source, composeHash, retiredHashes, oldDisks };
+    return (await attempt(() => listMembers(rollout, placed))) ?? [];
+  }
+  const listed = await list(recordedHash, []);
+  const pinned = listed.filter(({ isRetired }) => isRetired);
+  const others = listed.filter(({ isRetired }) => !isRetired);
+  const oldDisks = await findOldDisks(rpc, deployment, others);
+  const existing = oldDisks.length === 0 ? listed : await list(recordedHash, oldDisks);
+  const locked = existing.filter(({ cvm }) => oldDisks.includes(cvm.id));
+  const retirements = [
+    ...(pinned.length === 0 ? [] : [describeRetired(pinned)]),
+    ...(locked.length === 0 ? [] : [describeOldDisks(locked)]),
+  ];
+  if (!previous?.composeHashes.includes(recordedHash))
+    add(retirements.map((text) => `the release and the values cannot change yet: ${text}`));
+  return {
+    existing,
+    retired: [...pinned, ...locked],
+    retirements,
+    retiredHashes,
+    oldDisks,
+    findMembers: (composeHash: Bytes32) => list(composeHash, oldDisks),
   };
 }
 

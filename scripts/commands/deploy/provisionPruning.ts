@@ -10,12 +10,15 @@ export async function readFormerEntries(
   run: Run,
   { previous, deployment, isDeployed }: Draft,
   composeHash: Bytes32,
-  retiredHashes: readonly Bytes32[],
+  { retiredHashes, oldDisks }: { retiredHashes: readonly Bytes32[]; oldDisks: readonly string[] },
 ) {
   const { rpc, options, recovery } = run;
   const neededHashes = [composeHash, ...retiredHashes];
+  const { prune, removeOsImage = [] } = options;
+  // A member with an old disk keeps its file and its image until it is replaced.
+  const isTooEarly = oldDisks.length > 0 && !prune && removeOsImage.length === 0;
   // A pruning would be a second operation of the timelock, so a recovery leaves it to a later run.
-  if (!isDeployed || recovery)
+  if (!isDeployed || recovery || isTooEarly)
     return {
       oldHashes: [],
       formerHashes: [],
@@ -24,7 +27,6 @@ export async function readFormerEntries(
       holders: noHolders,
     };
   const { contract } = deployment;
-  const { prune, removeOsImage = [] } = options;
   const apps = await readApps(rpc, deployment);
   const osImages = chooseRemovedImages({ prune: true, removeOsImage }, deployment, apps);
   const query = { composeHashes: previous?.composeHashes ?? [], devices: [], osImages };

@@ -32,6 +32,9 @@ export const fixedRootRemedy =
 export const earlyRemovalRemedy =
   "follow docs/operate/rotate-keys.md#if-the-old-root-was-removed-too-early";
 
+export const restartWarning =
+  "From dstack 0.6.7 on, a CVM with the old keys does not boot again, so restart none.";
+
 export const newBackupAdvice =
   "Take a new backup as soon as the old keys are removed: new machines cannot recover the cluster from an earlier one.";
 
@@ -68,7 +71,8 @@ export function planKmsRoots(
     remaining.push("Wait until the leader has removed the replaced members.");
   if (remaining.length > 0 || !isAllowed) {
     const heading = `dstack's KMS has a new root, ${kmsRoot}. Replace one member at a time, then run this with --prune:`;
-    return { ...none, calls, later: [heading, ...remaining.map((line) => `  ${line}`)] };
+    const lines = [...remaining.map((line) => `  ${line}`), restartWarning];
+    return { ...none, calls, later: [heading, ...lines] };
   }
   if (!prune) {
     const hint =

@@ -56,7 +56,7 @@ export async function readAllowedIssuers(rpc: Endpoint, contract: string): Promi
 export async function fetchAttestation(
   { endpoint }: Pick<RegisteredNode, "endpoint">,
   issuers: AllowedIssuers,
-): Promise<Omit<RunningMember, "name"> & { readonly quote?: string }> {
+): Promise<Omit<RunningMember, "name"> & { readonly quote?: string; readonly appEpoch?: number }> {
   const response = await createNodeClient(endpoint, responseTimeoutMs).fetchJson(
     z.unknown(),
     "/attestation",
@@ -74,7 +74,7 @@ export async function fetchAttestation(
     return {
       measurements,
       quote: proof.quote,
-      kmsRoot: recoverKeyIssuer(proof.keyProof, appId ?? "", issuers).kmsRoot,
+      ...recoverKeyIssuer(proof.keyProof, appId ?? "", issuers),
     };
   } catch (error) {
     return { measurements: { unknown: `${endpoint} ${describeError(error)}` } };

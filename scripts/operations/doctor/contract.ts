@@ -4,7 +4,7 @@ import { createViewCalls } from "../../../node/src/chain/contract/viewCalls.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { Address, Bytes32, Deployment } from "../deploy/deployment.ts";
 import { type KmsReader, kmsReader } from "../deploy/kms.ts";
-import { fixedRootRemedy } from "../deploy/kmsRoots.ts";
+import { fixedRootRemedy, restartWarning } from "../deploy/kmsRoots.ts";
 import { type Membership, readGuardian, readMembership } from "../deploy/membership.ts";
 import { type Diagnosis, doubtful, failure, healthy } from "./diagnosis.ts";
 
@@ -57,7 +57,8 @@ async function checkAppEpochs(rpc: Endpoint, contract: Address): Promise<readonl
   if (epochs === undefined) return [];
   if (epochs.oldest === epochs.current) return [healthy("app key", `epoch ${epochs.current}`)];
   const found = `the app has epoch ${epochs.current}, and the contract still accepts keys of epoch ${epochs.oldest}`;
-  return [doubtful("app key", found, "`dstack-cluster rotate-app-key` lists the remaining steps")];
+  const remedy = `\`dstack-cluster rotate-app-key\` lists the remaining steps. ${restartWarning}`;
+  return [doubtful("app key", found, remedy)];
 }
 
 /** An allowed hash is fine only if a member runs it, which `checkWeaknesses` reports. */
@@ -135,16 +136,14 @@ export function checkKmsRoot(
   const allowed = kmsRoots ?? [kmsRoot];
   if (!allowed.includes(root)) {
     const found = `the contract accepts keys of ${allowed.join(" and ")}, the KMS has ${root}, so no new CVM can join`;
-    return failure(
-      "KMS root",
-      found,
-      kmsRoots === null && mandate > 0 ? fixedRootRemedy : deployRemedy,
-    );
+    const remedy = kmsRoots === null && mandate > 0 ? fixedRootRemedy : deployRemedy;
+    return failure("KMS root", found, mandate > 0 ? `${remedy}. ${restartWarning}` : remedy);
   }
   const oldRoots = allowed.filter((each) => each !== root);
   if (oldRoots.length > 0) {
     const found = `the contract still accepts keys of ${oldRoots.join(" and ")}, which the KMS does not use`;
-    return doubtful("KMS root", found, "`dstack-cluster deploy` lists the remaining steps");
+    const remedy = `\`dstack-cluster deploy\` lists the remaining steps. ${restartWarning}`;
+    return doubtful("KMS root", found, remedy);
   }
   if (latest === current) return healthy("KMS root", root);
   return doubtful(

@@ -181,7 +181,7 @@ async function execute(holding: Holding, plan: JoinPlan, funds: bigint): Promise
   for (const { name } of seats)
     await (plan.obstacle === null ? awaitHealth : awaitResponse)(rollout, record.placed, name);
   for (const member of await listMembers(rollout, record.placed))
-    await recordEnvironment(rollout, member);
+    if (!member.isRetired) await recordEnvironment(rollout, member);
 }
 
 /** For a member that is new or was removed. The cluster does not notice its restarts. */

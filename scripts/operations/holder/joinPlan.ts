@@ -7,6 +7,7 @@ import { kmsReader } from "../deploy/kms.ts";
 import { fetchAttestation, readAllowedIssuers } from "../deploy/running.ts";
 import { chooseImageChange } from "../provision/imageChanges.ts";
 import { buildEnvironment } from "../provision/memberEnvironment.ts";
+import { describeOldDisks, findOldDisks } from "../provision/oldDisks.ts";
 import { findOldMemberRefusals } from "../provision/oldMembers.ts";
 import { openProvider } from "../provision/openProvider.ts";
 import type { OtherMember } from "../provision/otherMembers.ts";
@@ -95,7 +96,7 @@ export async function planJoin(holding: Holding, options: JoinOptions) {
   const placements = placeMembers(request);
   // The root signs the key for the holder's secrets, so the cluster's contract must allow it.
   const root = await kmsReader(rpc, deployment.kms).root();
-  const rollout: Rollout = {
+  const source: Rollout = {
     ...file,
     contract,
     owner: membership.owner,
@@ -116,14 +117,12 @@ export async function planJoin(holding: Holding, options: JoinOptions) {
     replacementAdvice: "if the machine is lost, run `join --replace` without its host",
   };
   for (const placement of placements) {
-    await buildEnvironment(rollout, placement.member, placement.machine.gateway);
-    await provider.offerCvm(rollout, placement);
+    await buildEnvironment(source, placement.member, placement.machine.gateway);
+    await provider.offerCvm(source, placement);
   }
-  const existing = await listMembers(rollout, record.placed);
-  if (existing.some(({ isOutdated }) => isOutdated)) {
-    const [refusal] = findOldMemberRefusals(await rollout.fetchOthers());
-    if (refusal !== undefined) throw new Error(refusal);
-  }
+  const { rollout, existing } = await surveyMembers(holding, source, osImages);
+  const retired = existing.filter(({ isRetired }) => isRetired);
+  if (retired.length > 0) problems.push(describeOldDisks(retired));
   const imageChanges = await planImageChanges(holding, rollout, existing, osImages);
   const unused = Object.entries(record.placed).flatMap(([name, { cvm, machine }]) => {
     const isGone = vmm.includes(machine) && !cvms.some(({ id }) => id === cvm);
@@ -141,6 +140,23 @@ export async function planJoin(holding: Holding, options: JoinOptions) {
     imageChanges,
     unused,
   };
+}
+
+/** @returns a rollout that restarts no member with an old disk @throws Error if the others cannot restart one by one */
+async function surveyMembers(
+  { rpc, contract, deployment: { kms }, record }: Holding,
+  source: Rollout,
+  osImages: readonly Image["hash"][],
+) {
+  const listed = await listMembers(source, record.placed);
+  const oldDisks = await findOldDisks(rpc, { contract, kms, osImages: [...osImages] }, listed);
+  const rollout: Rollout = { ...source, oldDisks };
+  const existing = oldDisks.length === 0 ? listed : await listMembers(rollout, record.placed);
+  if (existing.some(({ isOutdated }) => isOutdated)) {
+    const [refusal] = findOldMemberRefusals(await rollout.fetchOthers());
+    if (refusal !== undefined) throw new Error(refusal);
+  }
+  return { rollout, existing };
 }
 
 /**
@@ -224,7 +240,7 @@ async function planImageChanges(
 ): Promise<ReadonlyMap<string, Image>> {
   const changes = new Map<string, Image>();
   const issuers = await readAllowedIssuers(rpc, contract);
-  for (const member of osImages.length === 0 ? [] : existing) {
+  for (const member of osImages.length === 0 ? [] : existing.filter(({ isRetired }) => !isRetired)) {
     const { measurements } =
       member.url === null ? {} : await fetchAttestation({ endpoint: member.url }, issuers);
     const running =

@@ -32,6 +32,8 @@ export type Rollout = App &
     readonly replacementAdvice?: string;
     readonly loss?: Loss | null;
     readonly retiredHashes?: readonly Bytes32[];
+    /** The result of `findOldDisks`. */
+    readonly oldDisks?: readonly string[];
     /** How to return to the earlier release, while an upgrade is under way. */
     readonly wayBack?: string | null;
   };
@@ -46,7 +48,7 @@ export type Member = {
   readonly variables: Readonly<Record<string, string>>;
   /** null until its CVM has booted. */
   readonly url: string | null;
-  /** Whether its CVM can only be replaced, and must not restart: see kmsPin.ts. */
+  /** Whether its CVM can only be replaced, and must not restart: see kmsPin.ts and oldDisks.ts. */
   readonly isRetired: boolean;
   readonly hasOtherFile: boolean;
   /** Whether its CVM lacks the present file or environment. */
@@ -74,7 +76,7 @@ export async function locateMembers(
   rollout: MemberSource,
   placed: Placed,
 ): Promise<readonly LocatedMember[]> {
-  const { provider, contract, composeHash, machines } = rollout;
+  const { provider, contract, composeHash, machines, retiredHashes = [], oldDisks = [] } = rollout;
   const names = rollout.members.filter((name) => (placed[name]?.cvm ?? null) !== null);
   const cvms = names.length === 0 ? [] : await provider.listCvms(contract);
   return await Promise.all(
@@ -91,7 +93,7 @@ export async function locateMembers(
       const variables = await buildEnvironment(rollout, name, gateway);
       const url =
         cvm.instanceId === null ? null : buildMemberUrl(variables, contract, cvm.instanceId);
-      const isRetired = rollout.retiredHashes?.includes(cvm.composeHash) ?? false;
+      const isRetired = retiredHashes.includes(cvm.composeHash) || oldDisks.includes(cvm.id);
       const hasOtherFile = !isRetired && cvm.composeHash !== composeHash;
       return { name, cvm, variables, url, isRetired, hasOtherFile };
     }),

@@ -16,6 +16,11 @@ export function findProductionImageName(hash: string): string | null {
   return productionImages.find((image) => image.hash === hash)?.name ?? null;
 }
 
+/** From 0.6.7 on, a guest does not boot with a disk of an earlier KMS root or app epoch. An unknown image may be such a one. */
+export function opensOlderDisks(hash: string | null): boolean {
+  return findProductionImageName(hash ?? "") === "dstack-0.6.5";
+}
+
 type WeakImage = { readonly name: string; readonly kind: "outdated" | "for development" };
 
 /** Images that may let the host in, as docs/security/hosts-and-network.md describes. An image in neither list may well be newer. */

@@ -1,27 +1,19 @@
-/** A new KMS root on the simulated Phala Cloud, whose CVMs pin the root's CA key. */
-import { readFileSync } from "node:fs";
+/** A new KMS root for CVMs that would not boot under it: those of Phala Cloud, and those with a newer OS image. */
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import * as AbiFunction from "ox/AbiFunction";
-import * as Hex from "ox/Hex";
+import type * as Hex from "ox/Hex";
 import { expect, test } from "vitest";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { developmentKmsAbi as abi } from "../../../scripts/contracts/developmentKms.ts";
-import { developmentCaKey, developmentRootKey } from "../../../scripts/contracts/kms.ts";
 import { openOutbox } from "../../../scripts/contracts/outbox.ts";
 import type { SimulatedCvm } from "../../../scripts/local/rehearsal/cvms.ts";
+import { getDeviceId } from "../../../scripts/local/rehearsal/kms.ts";
+import { newerImage } from "../../../scripts/local/rehearsal/simulatedImages.ts";
+import { listRotationCalls } from "../../support/kms.ts";
 import { patienceMs } from "../../support/patience.ts";
 import { createOperator, type Operator } from "./operator.ts";
 
 async function rotateRoot({ rpc, kms }: Operator, image: Hex.Hex): Promise<void> {
-  for (const data of [
-    AbiFunction.encodeData(abi, "registerRootEpoch", [
-      developmentCaKey(1),
-      developmentRootKey(1),
-      "",
-    ]),
-    AbiFunction.encodeData(abi, "activateRootEpoch", [1n, Hex.padLeft("0x", 32)]),
-    AbiFunction.encodeData(abi, "addOsImageHash", [image]),
-  ]) {
+  for (const data of listRotationCalls(image)) {
     const outbox = await openOutbox(createRpcEndpoint(rpc, 0, patienceMs));
     await outbox.send("call the KMS contract", { to: kms, data });
     await outbox.waitUntilMined(patienceMs);
@@ -62,5 +54,35 @@ test("a member with the old CA key is left running, and is replaced once a CVM h
   await expect
     .poll(async () => (await succeed("--prune")).stdout)
     .not.toContain("the KMS has replaced");
+  expect(await readGreeting(cvms.all[1] as SimulatedCvm)).toBe("hello");
+}, 600_000);
+
+test("a member whose guest would refuse its old disk is never restarted, and the rotation ends by replacing it", async () => {
+  const operator = await createOperator(2);
+  const { deploy, cvms, readGreeting } = operator;
+  async function succeed(...args: readonly string[]) {
+    const result = await deploy(...args);
+    expect(result.code, result.stderr).toBe(0);
+    return result;
+  }
+  await succeed("--members", "1", "--os-image", newerImage.hash, "--device", getDeviceId("host1"), "--device", getDeviceId("host2"));
+  const old = cvms.all[0] as SimulatedCvm;
+  const { bootCount } = old;
+
+  await rotateRoot(operator, newerImage.hash);
+  const refusal = "cannot change yet: the disk of node1 has keys from before a rotation";
+  expect((await deploy("--public-logs")).stderr).toContain(refusal);
+  const file = join(operator.dir, "node1.env");
+  writeFileSync(file, readFileSync(file, "utf8").replace(/^LOG_LEVEL=.*$/m, "LOG_LEVEL=debug"));
+  expect((await succeed("--members", "2")).stderr).toContain("warning: the disk of node1");
+  await succeed("--remove", "node1");
+  expect(old.bootCount).toBe(bootCount);
+  old.start();
+  await expect.poll(() => old.bootError).toContain("root epoch 0");
+
+  await expect
+    .poll(async () => (await succeed("--prune")).stdout)
+    .toContain("no longer accept keys of");
+  await succeed("--public-logs");
   expect(await readGreeting(cvms.all[1] as SimulatedCvm)).toBe("hello");
 }, 600_000);
