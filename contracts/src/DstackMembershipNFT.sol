@@ -46,7 +46,7 @@ contract DstackMembershipNFT is AppAuthorization, Recoveries, ColdStarts, Privat
     /// also the version of the EIP-712 domain in which members sign.
     uint256 public constant VERSION = 2;
     /// @notice Counts additions that programs for this `VERSION` can ignore.
-    uint256 public constant REVISION = 4;
+    uint256 public constant REVISION = 5;
 
     bytes4 private constant ERC4906_INTERFACE_ID = 0x49064906;
 

@@ -59,7 +59,9 @@ abstract contract NodeAccess is MembershipStorage, ERC721, Ownable2Step, IERC490
         emit NodeAccessMinted(tokenId, to, name);
         emit IERC5192.Unlocked(tokenId);
 
-        _safeMint(to, tokenId);
+        // `_safeMint` would let a holder's code revert a whole batch of the owner, such as a
+        // recovery. The owner can revoke a token that is stuck in a contract.
+        _mint(to, tokenId);
     }
 
     function _requireIdleAndHeld(uint256 tokenId) private view {

@@ -47,7 +47,7 @@ contract DeploymentTest is ClusterTest {
         assertEq(nft.maxMembers(), 256);
         assertEq(nft.totalMinted(), 0);
         assertEq(nft.VERSION(), 2);
-        assertEq(nft.REVISION(), 4);
+        assertEq(nft.REVISION(), 5);
         assertEq(nft.kmsRoot(), vm.addr(KMS_KEY));
         assertEq(nft.appId(), address(nft));
         assertStanding(0, NodeStanding.None);

@@ -8,9 +8,8 @@ import {IERC721} from "@openzeppelin/contracts/token/ERC721/IERC721.sol";
 import {
     IERC721Metadata
 } from "@openzeppelin/contracts/token/ERC721/extensions/IERC721Metadata.sol";
-import {Configuration} from "../src/interfaces/MembershipTypes.sol";
 import {ClusterTest} from "./support/ClusterTest.sol";
-import {PassingReceiver, ReenteringOwner, Refuser} from "./support/Receivers.sol";
+import {PassingReceiver, Refuser} from "./support/Receivers.sol";
 
 contract MintTest is ClusterTest {
     /// @notice A token's holder can assign it to someone else's new node, which then registers with it.
@@ -39,42 +38,25 @@ contract MintTest is ClusterTest {
         nft.mint(address(0));
     }
 
-    function test_refusesToMintToAContractThatTakesNoTokens() public {
+    function test_mintsToAContractThatTakesNoTokens() public {
         address refuser = address(new Refuser());
-        vm.prank(OWNER);
-        vm.expectRevert(
-            abi.encodeWithSelector(IERC721Errors.ERC721InvalidReceiver.selector, refuser)
-        );
-        nft.mint(refuser);
+        assertEq(nft.ownerOf(mintTo(refuser)), refuser);
     }
 
-    /// @notice This is the only call that the contract makes to itself without a static call.
-    function test_refusesToMintToTheContractItself() public {
-        vm.prank(OWNER);
+    function test_runsNoCodeOfTheHolder() public {
+        address receiver = address(new PassingReceiver(wallets(0)));
+        assertEq(nft.ownerOf(mintTo(receiver)), receiver);
+    }
+
+    /// @notice A safe transfer is the only call that the contract makes to itself without a static
+    /// call.
+    function test_aTokenCannotBeSafelyTransferredToTheContractItself() public {
+        uint256 tokenId = mintTo(STRANGER);
+        vm.prank(STRANGER);
         vm.expectRevert(
             abi.encodeWithSelector(IERC721Errors.ERC721InvalidReceiver.selector, address(nft))
         );
-        nft.mint(address(nft));
-    }
-
-    function test_staysConsistentWithAnOwnerThatMintsAgainMeanwhile() public {
-        Configuration memory settings = configuration(1, 1);
-        ReenteringOwner owner = new ReenteringOwner();
-        settings.owner = address(owner);
-        nft = deploy(settings);
-        assertEq(owner.mintFrom(nft), 1);
-        assertEq(nft.totalMinted(), 2);
-        assertEq(nft.ownerOf(1), address(owner));
-        assertEq(nft.ownerOf(2), address(owner));
-    }
-
-    function test_staysConsistentWithAReceiverThatPassesTheTokenOn() public {
-        address receiver = address(new PassingReceiver(wallets(0)));
-        uint256 tokenId = mintTo(receiver);
-        assertEq(nft.ownerOf(tokenId), wallets(0));
-        assertEq(nft.nodeWalletOf(tokenId), wallets(0));
-        assertEq(nft.tokenFor(wallets(0)), tokenId);
-        assertEq(nft.tokenFor(receiver), 0);
+        nft.safeTransferFrom(STRANGER, address(nft), tokenId);
     }
 
     function test_numbersTokensFromOne() public {

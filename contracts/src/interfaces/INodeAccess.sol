@@ -30,6 +30,7 @@ interface INodeAccess {
 
     /// @notice Mints a token without a node name. Only the owner may mint, because a holder can
     /// assign its token to another operator's new node, which may then register with it.
+    /// A mint runs no code of `to`.
     /// @return tokenId from 1 upwards
     function mint(address to) external returns (uint256 tokenId);
 

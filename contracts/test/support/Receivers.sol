@@ -21,20 +21,5 @@ contract PassingReceiver is IERC721Receiver {
     }
 }
 
-/// @notice An owner that mints a second token from within the arrival of the first.
-contract ReenteringOwner is IERC721Receiver {
-    function mintFrom(IDstackMembershipNFT nft) external returns (uint256 tokenId) {
-        return nft.mint(address(this));
-    }
-
-    function onERC721Received(address, address, uint256 tokenId, bytes calldata)
-        external
-        returns (bytes4)
-    {
-        if (tokenId == 1) IDstackMembershipNFT(msg.sender).mint(address(this));
-        return IERC721Receiver.onERC721Received.selector;
-    }
-}
-
 /// @notice Takes neither tokens nor money.
 contract Refuser {}

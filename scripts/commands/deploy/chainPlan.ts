@@ -7,11 +7,12 @@ import { type Apps, chooseRemovedImages, noApps, readApps } from "../../operatio
 import {
   findInvitationRefusals,
   findRevocationRefusals,
+  findWithheldSeats,
   withSingleMints,
 } from "../../operations/deploy/checkInvitations.ts";
 import { confirmKmsRoot } from "../../operations/deploy/confirmKmsRoot.ts";
 import { locateContracts } from "../../operations/deploy/contracts.ts";
-import type { Address, Deployment } from "../../operations/deploy/deployment.ts";
+import type { Address, Bytes32, Deployment } from "../../operations/deploy/deployment.ts";
 import { type Routing, routeAroundScheduled } from "../../operations/deploy/earlierOperations.ts";
 import { buildAppCompose } from "../../operations/deploy/files.ts";
 import { chooseFunds, findFundProblems } from "../../operations/deploy/funds.ts";
@@ -129,11 +130,7 @@ export async function planChain(run: Run, phase: ChainPhase): Promise<ChainPlan>
   const wanted = { deployment, composeHashes, ...removals, despiteSilence, funds };
   const status = { isDeployed, owner: deployment.creation?.owner };
   const chainState = await readChain(rpc, wanted, status);
-  const named = [
-    ...request.device,
-    ...Object.values(options.invite ?? {}).flatMap(({ devices }) => devices),
-  ];
-  const desiredState = await withDeviceStates(rpc, wanted, chainState.membership, named);
+  const { desiredState, withheld } = await narrowWishes(run, wanted, chainState, request.device);
   const { owner } = chainState.membership;
   if ((options.owner ?? owner) !== owner && owner !== deployment.contracts.timelock)
     throw new UsageError(`the contract already exists, and its owner is ${owner}, not --owner`);
@@ -142,7 +139,7 @@ export async function planChain(run: Run, phase: ChainPhase): Promise<ChainPlan>
   const review = await reviewOperations(run, phase, desiredState, chainState, planned);
   const checked = await checkSettings(run, phase, resolved);
   const refusals = [...rootRefusals, ...review.conflicts, ...planned.refusals, ...checked.refusals];
-  refusals.push(...(await checkHolders(run, deployment, chainState, planned)));
+  refusals.push(...(await checkHolders(run, { ...resolved, deployment }, chainState, planned)));
   const steps = addDataFees(adjustGas(planned.steps, costs), dataFee);
   const unreachable = Object.keys(deployment.instances).map((name) => `${name}: ${unknown[name]}`);
   const waiting = listWaitingMembers(deployment, chainState.membership, chainState.spareTokens);
@@ -178,7 +175,7 @@ export async function planChain(run: Run, phase: ChainPhase): Promise<ChainPlan>
     voter: { deployment, rpc: options.rpc, founderSigner },
     refusals,
     problems,
-    later: [...planned.later, ...(isByHand ? formatImageMove(options, deployment) : [])],
+    later: [...planned.later, ...withheld, ...(isByHand ? formatImageMove(options, deployment) : [])],
     pendingOperations: review.pendingOperations,
     warnings: [
       ...review.warnings,
@@ -203,6 +200,22 @@ export function listLaterSteps({ later, operation, lender }: ChainPlan): readonl
     ...later,
     ...formatOperation(operation, lender === null ? undefined : `the account ${lender}`),
   ];
+}
+
+/** Leaves out the devices that the owner has removed, and the tokens that must wait. `withheld` has the reasons for those. */
+async function narrowWishes(
+  { rpc, options, recovery }: Run,
+  wanted: DesiredState,
+  { membership }: ChainState,
+  devices: readonly Bytes32[],
+): Promise<{ readonly desiredState: DesiredState; readonly withheld: readonly string[] }> {
+  const named = [...devices, ...Object.values(options.invite ?? {}).flatMap((one) => one.devices)];
+  const desired = await withDeviceStates(rpc, wanted, membership, named);
+  const seats = await findWithheldSeats(rpc, wanted.deployment, membership, recovery?.scheduled);
+  return {
+    desiredState: { ...desired, withheldSeats: [...seats.keys()] },
+    withheld: [...seats.values()],
+  };
 }
 
 async function planSteps(
@@ -261,14 +274,14 @@ async function reviewOperations(
 
 async function checkHolders(
   { rpc, options }: Run,
-  deployment: DesiredState["deployment"],
+  { deployment, previousDeployment: previous }: ResolvedOptions,
   { membership }: ChainState,
   { operation }: Routing,
 ): Promise<readonly string[]> {
   // While a revocation waits, the owner must be able to repair the cluster.
   const isWaiting = operation?.state === "waiting";
   return [
-    ...(await findInvitationRefusals(rpc, deployment, membership, options)),
+    ...(await findInvitationRefusals(rpc, deployment, membership, options, previous?.invited)),
     ...(isWaiting ? [] : await findRevocationRefusals(rpc, deployment, membership)),
   ];
 }

@@ -1,6 +1,7 @@
-/** Finds the reasons against a deployment's invitations and revocations. */
+/** Finds the reasons against a deployment's invitations and revocations, and the invitations that must wait. */
 import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
+import { contractRevision } from "../../../node/src/chain/contract/version.ts";
 import { type Endpoint, RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import { decodeData } from "../../../node/src/lib/abiDecoding.ts";
@@ -14,6 +15,7 @@ import { findLiveTokens, listRevocations, listSeats } from "./invitations.ts";
 import type { Membership } from "./membership.ts";
 import type { DeployOptions } from "./options.ts";
 import type { DesiredState } from "./planTypes.ts";
+import type { ScheduledRecovery } from "./scheduledRecovery.ts";
 import type { Goal } from "./timelockConflicts.ts";
 import { chooseHolder } from "./tokens.ts";
 
@@ -21,12 +23,16 @@ type Deployment = DesiredState["deployment"];
 
 const mint = AbiFunction.fromAbi(membershipAbi, "mintNodeAccess");
 const receive = AbiFunction.from("function onERC721Received(address, address, uint256, bytes)");
+/** From this revision on, a mint runs no code of the token's holder. */
+const plainMintRevision = 5;
 
+/** @param earlier the folder's invitations before this run */
 export async function findInvitationRefusals(
   rpc: Endpoint,
   deployment: Deployment,
   membership: Membership,
   { invite = {} }: DeployOptions,
+  earlier: Deployment["invited"] = {},
 ): Promise<readonly string[]> {
   const { contract, members, contracts, devices, hosting } = deployment;
   const { owner, invitedTokens = [] } = membership;
@@ -50,7 +56,9 @@ export async function findInvitationRefusals(
       `with the invited ones there are ${count} members: expected at most ${maxMembers}`,
     );
   for (const [name, { holder }] of seats) {
-    if (findLiveTokens(invitedTokens, name).length > 0) continue;
+    // This catches a wrong address. What a holder does with its account later must not stop the owner's runs.
+    const isNew = Object.hasOwn(invite, name) && earlier[name]?.holder !== holder;
+    if (!isNew || findLiveTokens(invitedTokens, name).length > 0) continue;
     if (await canReceive(rpc, { contract, owner, holder })) continue;
     refusals.push(
       `the contract ${holder} cannot receive the token ${name}: expected --invite with an account that accepts ERC-721 tokens`,
@@ -59,7 +67,42 @@ export async function findInvitationRefusals(
   return refusals;
 }
 
-/** A mint that reverts would take the other calls of its operation with it, and only after the delay. */
+/**
+ * An older contract calls the holder's code in a mint, and any account can get code at any time. A mint that reverts takes the
+ * other calls of its operation with it, so a recovery that waits for a delay must have none for other holders.
+ *
+ * @returns by the invitations' names, why their tokens are not minted in this run
+ */
+export async function findWithheldSeats(
+  rpc: Endpoint,
+  deployment: Deployment,
+  { owner, invitedTokens = [] }: Membership,
+  scheduled?: ScheduledRecovery | null,
+): Promise<ReadonlyMap<string, string>> {
+  const { contract, creation, recovery } = deployment;
+  const withheld = new Map<string, string>();
+  const seats = listSeats(deployment).filter(
+    ([name]) => findLiveTokens(invitedTokens, name).length === 0,
+  );
+  if (seats.length === 0 || creation !== undefined) return withheld;
+  if ((await contractRevision(rpc, contract)) >= plainMintRevision) return withheld;
+  // Only an owner with a delay has another account hold the new tokens.
+  const isDelayed = (recovery?.unfinished?.holder ?? owner) !== owner;
+  for (const [name, { holder }] of seats) {
+    if (isDelayed && !scheduled?.seats.some((seat) => seat.name === name))
+      withheld.set(
+        name,
+        `The token ${name} is minted after the recovery, which its holder could otherwise block: then run deploy without --recover.`,
+      );
+    else if (!(await canReceive(rpc, { contract, owner, holder })))
+      withheld.set(
+        name,
+        `The token ${name} is not minted, because ${holder} accepts no ERC-721 tokens: pass --invite with another account, or --remove ${name}.`,
+      );
+  }
+  return withheld;
+}
+
 async function canReceive(
   rpc: Endpoint,
   { contract, owner, holder }: Record<"contract" | "owner" | "holder", Address>,

@@ -116,7 +116,7 @@ function requireInvitable(name: string, holder: Address, tokens: readonly NamedT
 
 /** They follow the owner's own mints, whose ids therefore do not depend on them. */
 export function invitationSteps(
-  { deployment, removedDevices = [] }: DesiredState,
+  { deployment, removedDevices = [], withheldSeats = [] }: DesiredState,
   { owner, devices: allowed, invitedTokens = [] }: Membership,
   runningMembers: readonly RunningMember[],
 ): readonly Step[] {
@@ -135,7 +135,8 @@ export function invitationSteps(
         what: `allow the device ${id}, for ${name}`,
         data: AbiFunction.encodeData(membershipAbi, "addDevice", [id]),
       }));
-    return findLiveTokens(invitedTokens, name).length === 0 ? [mint, ...additions] : additions;
+    const isDue = findLiveTokens(invitedTokens, name).length === 0 && !withheldSeats.includes(name);
+    return isDue ? [mint, ...additions] : additions;
   });
   const revocations = listRevocations(deployment, invitedTokens).map(({ id, holder }) => ({
     ...call,

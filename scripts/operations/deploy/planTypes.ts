@@ -33,6 +33,8 @@ export type DesiredState = {
   readonly removedImages?: readonly Bytes32[];
   /** The deployment's devices that the owner has removed, and that stay so. */
   readonly removedDevices?: readonly Bytes32[];
+  /** The names of the invitations whose tokens must not be minted yet. */
+  readonly withheldSeats?: readonly string[];
   /** Whether to shorten allowlists even if members do not report what they run. */
   readonly despiteSilence: boolean;
   /**

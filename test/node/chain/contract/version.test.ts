@@ -67,8 +67,8 @@ test("the current contract reports version 2", async () => {
   expect(await readRoster(rpc, contract)).toMatchObject({ format: 2, contractVersion: 2 });
 });
 
-test("the current contract has revision 4, that of 0.3.0 has 1, and those of 0.1.0 and 0.2.0 have 0", async () => {
-  expect(await contractRevision(rpc, world.membership.contract)).toBe(4);
+test("the current contract has revision 5, that of 0.3.0 has 1, and those of 0.1.0 and 0.2.0 have 0", async () => {
+  expect(await contractRevision(rpc, world.membership.contract)).toBe(5);
   expect(await contractRevision(rpc, revisionOne)).toBe(1);
   expect(await contractRevision(rpc, released)).toBe(0);
   expect(await contractRevision(rpc, revisionZero)).toBe(0);

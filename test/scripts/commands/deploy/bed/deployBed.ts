@@ -258,6 +258,13 @@ export class DeployBed implements Model {
     await send({ from: owner, to, data: AbiFunction.encodeData(accept) });
   }
 
+  /** The account delegates to code that reverts every call, as EIP-7702 lets its holder do at any time. */
+  async refuseTokens(account: Address): Promise<void> {
+    const delegate = "de".repeat(20);
+    await this.chain.rpc.call("anvil_setCode", [`0x${delegate}`, "0x60006000fd"]);
+    await this.chain.rpc.call("anvil_setCode", [account, `0xef0100${delegate}`]);
+  }
+
   async pass(seconds: number): Promise<void> {
     await this.chain.rpc.call("evm_increaseTime", [seconds]);
     await this.settle();
