@@ -175,7 +175,11 @@ export async function planChain(run: Run, phase: ChainPhase): Promise<ChainPlan>
     voter: { deployment, rpc: options.rpc, founderSigner },
     refusals,
     problems,
-    later: [...planned.later, ...withheld, ...(isByHand ? formatImageMove(options, deployment) : [])],
+    later: [
+      ...planned.later,
+      ...withheld,
+      ...(isByHand ? formatImageMove(options, deployment) : []),
+    ],
     pendingOperations: review.pendingOperations,
     warnings: [
       ...review.warnings,

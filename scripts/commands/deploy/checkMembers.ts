@@ -8,10 +8,7 @@ import {
   warnOfOwnEndpoint,
 } from "../../operations/deploy/nodeEndpoints.ts";
 import { checkPccs } from "../../operations/doctor/machine.ts";
-import {
-  adviseNewDevice,
-  findChangedDevices,
-} from "../../operations/provision/changedDevices.ts";
+import { adviseNewDevice, findChangedDevices } from "../../operations/provision/changedDevices.ts";
 import { buildEnvironment } from "../../operations/provision/memberEnvironment.ts";
 import {
   findEnvironmentProblems,

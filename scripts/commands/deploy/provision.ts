@@ -110,7 +110,10 @@ async function planAndExecute(run: Run): Promise<Result> {
     const { wayBack } = plan.rollout;
     const advice = wayBack ? `${wayBack}; otherwise ${fix ?? "fix the cause first"}` : fix;
     const hint = error instanceof BootError && options.vmm ? newDeviceAdvice : null;
-    throw new InterruptedRunError([describeError(error), hint, advice].filter(Boolean).join("; "), error);
+    throw new InterruptedRunError(
+      [describeError(error), hint, advice].filter(Boolean).join("; "),
+      error,
+    );
   }
 }
 

@@ -13,11 +13,11 @@ import { printError } from "../../lib/terminal.ts";
 import { createViemActions } from "../../lib/viem.ts";
 import { hasCode } from "../../operations/deploy/sendSteps.ts";
 import { computeComposeHash } from "../../operations/release/composeHash.ts";
-import { listAgentArgs } from "./simulatedImages.ts";
 import { type AppAgent, buildAppCompose, startAppAgent } from "../app/agent.ts";
 import { inTurn } from "../app/grantRoles.ts";
 import { type Boot, findKmsRefusal, readRootEpoch } from "./kms.ts";
 import { fetchCluster, openChain, type RunningRehearsal } from "./running.ts";
+import { listAgentArgs } from "./simulatedImages.ts";
 
 type AppCvm = {
   readonly name: string;

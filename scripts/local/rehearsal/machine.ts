@@ -38,7 +38,11 @@ export type Machine = {
   /** Its addresses on this machine, as the variables of a member without a gateway. */
   readonly addresses: { readonly ENDPOINT: string; readonly PEER_ENDPOINT: string };
   /** Boots the file without starting a container. @returns the instance id. @throws Error if the KMS or the guest refuses the boot */
-  startGuest(appCompose: string, osImageHash?: Boot["osImageHash"], device?: string): Promise<string>;
+  startGuest(
+    appCompose: string,
+    osImageHash?: Boot["osImageHash"],
+    device?: string,
+  ): Promise<string>;
   /** Runs another container in place of the node, under the same measured file, and resolves once it has exited. */
   runInstead(container: Container): Promise<Exit>;
   /** Starts a node that is called only through a gateway. Resolves once its process runs. */

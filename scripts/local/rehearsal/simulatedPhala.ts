@@ -90,7 +90,8 @@ function createAccountRoutes({ catalog, cvms, conditions, dishonesty }: Service)
     })
     .get("/kms", ({ json }) => json(catalog.describeKmsContracts()))
     .get("/kms/:kms/pubkey/:appId", async ({ req, json }) => {
-      if (![catalog.kmsInfo.id, conditions.kmsSlug].includes(req.param("kms"))) throw new Refusal(404, null, "KMS not found");
+      if (![catalog.kmsInfo.id, conditions.kmsSlug].includes(req.param("kms")))
+        throw new Refusal(404, null, "KMS not found");
       const appId = appIdSchema.parse(req.param("appId"));
       const firstMs = firstRequestsMs.getOrInsertComputed(appId, () => performance.now());
       if (performance.now() - firstMs < conditions.kmsLagMs)

@@ -240,7 +240,9 @@ async function planImageChanges(
 ): Promise<ReadonlyMap<string, Image>> {
   const changes = new Map<string, Image>();
   const issuers = await readAllowedIssuers(rpc, contract);
-  for (const member of osImages.length === 0 ? [] : existing.filter(({ isRetired }) => !isRetired)) {
+  for (const member of osImages.length === 0
+    ? []
+    : existing.filter(({ isRetired }) => !isRetired)) {
     const { measurements } =
       member.url === null ? {} : await fetchAttestation({ endpoint: member.url }, issuers);
     const running =

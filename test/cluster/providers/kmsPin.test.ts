@@ -65,7 +65,16 @@ test("a member whose guest would refuse its old disk is never restarted, and the
     expect(result.code, result.stderr).toBe(0);
     return result;
   }
-  await succeed("--members", "1", "--os-image", newerImage.hash, "--device", getDeviceId("host1"), "--device", getDeviceId("host2"));
+  await succeed(
+    "--members",
+    "1",
+    "--os-image",
+    newerImage.hash,
+    "--device",
+    getDeviceId("host1"),
+    "--device",
+    getDeviceId("host2"),
+  );
   const old = cvms.all[0] as SimulatedCvm;
   const { bootCount } = old;
 

@@ -190,18 +190,24 @@ test("a run without --invite finds the one operation that has all invitations, a
   expect(await listAllowedHosts()).toEqual(["b1", "b2", "c1"]);
 });
 
-test.each(["recovery", "upgrade"])("a holder whose account stops accepting tokens does not delay a scheduled %s", async (kind) => {
-  await bed.reset({ owner: "timelock" });
-  const invitation = invite("bob1", bob, "b1");
-  if (kind === "recovery") await bed.deployFully(invitation);
-  const args = kind === "recovery" ? ["--recover", await bed.backUp()] : ["--release", "1.1.0", ...invitation];
-  await bed.schedule(await bed.deploy(args));
-  await bed.refuseTokens(bob);
-  await bed.pass(delaySeconds);
-  const run = await bed.deploy(args);
-  expect(run.text).toContain("3 of 3 members pass");
-  expect(await listHeld(bob)).toEqual(["bob1"]);
-});
+test.each(["recovery", "upgrade"])(
+  "a holder whose account stops accepting tokens does not delay a scheduled %s",
+  async (kind) => {
+    await bed.reset({ owner: "timelock" });
+    const invitation = invite("bob1", bob, "b1");
+    if (kind === "recovery") await bed.deployFully(invitation);
+    const args =
+      kind === "recovery"
+        ? ["--recover", await bed.backUp()]
+        : ["--release", "1.1.0", ...invitation];
+    await bed.schedule(await bed.deploy(args));
+    await bed.refuseTokens(bob);
+    await bed.pass(delaySeconds);
+    const run = await bed.deploy(args);
+    expect(run.text).toContain("3 of 3 members pass");
+    expect(await listHeld(bob)).toEqual(["bob1"]);
+  },
+);
 
 test("an invitation that waits cannot change, but another one can follow it", async () => {
   await bed.reset({ owner: "timelock" });

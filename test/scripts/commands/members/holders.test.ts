@@ -125,19 +125,22 @@ test("join runs a member for each token, changes no file of the owner, and does 
 test.each([
   ["0.6.5", [], 2],
   ["a newer image", ["--move-to-os-image", newerImage.hash], 1],
-])("after a new KMS root, join with %s restarts a member only if it would boot", async (_, move, boots) => {
-  await bed.deployFully(move);
-  await succeed(runJoin([first, "--token", "4"]));
-  const cvm = getCvm("first");
-  const [from = bob] = bed.chain.accounts;
-  for (const data of listRotationCalls(cvm.image.hash))
-    await bed.chain.send({ from, to: bed.kms, data });
-  const file = join(memberDir, "bob1.env");
-  writeFileSync(file, readFileSync(file, "utf8").replace(/^LOG_LEVEL=.*$/m, "LOG_LEVEL=debug"));
-  const { code, text } = await runJoin([first, "--token", "4"]);
-  expect([code, cvm.bootCount], text).toEqual([boots === 1 ? 1 : 0, boots]);
-  expect(text.includes("the disk of bob1 has keys from before a rotation")).toBe(boots === 1);
-});
+])(
+  "after a new KMS root, join with %s restarts a member only if it would boot",
+  async (_, move, boots) => {
+    await bed.deployFully(move);
+    await succeed(runJoin([first, "--token", "4"]));
+    const cvm = getCvm("first");
+    const [from = bob] = bed.chain.accounts;
+    for (const data of listRotationCalls(cvm.image.hash))
+      await bed.chain.send({ from, to: bed.kms, data });
+    const file = join(memberDir, "bob1.env");
+    writeFileSync(file, readFileSync(file, "utf8").replace(/^LOG_LEVEL=.*$/m, "LOG_LEVEL=debug"));
+    const { code, text } = await runJoin([first, "--token", "4"]);
+    expect([code, cvm.bootCount], text).toEqual([boots === 1 ? 1 : 0, boots]);
+    expect(text.includes("the disk of bob1 has keys from before a rotation")).toBe(boots === 1);
+  },
+);
 
 test("a token that is named constructor gets a member of that name", async () => {
   await send(bed.operator, encodeMint(carol, "constructor"));
