@@ -38,5 +38,5 @@ export async function findOldDisks(
 
 export function describeOldDisks(members: readonly Pick<Member, "name">[]): string {
   const names = members.map(({ name }) => name).join(", ");
-  return `the disk of ${names} has keys from before a rotation, which dstack 0.6.7 and later do not open. Such a CVM gets no update, and must not restart: replace it, as in docs/kms-rotation.md`;
+  return `the disk of ${names} has keys from before a rotation, which dstack 0.6.7 and later do not open. Such a CVM gets no update, and must not restart: replace it, as in docs/operate/rotate-keys.md`;
 }

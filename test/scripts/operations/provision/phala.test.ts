@@ -168,7 +168,7 @@ test.each([
   ],
 ])("a refused request is explained: %#", async (changes, message) => {
   const { provider, place, intercept } = await createCloud();
-  intercept((_, forward) => forward(changes));
+  intercept(({ path }, forward) => forward(path === "/cvms" ? changes : undefined));
   await expect(provider.offerCvm(makeApp(), place(1))).rejects.toThrow(message);
 });
 
