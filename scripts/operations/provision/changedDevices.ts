@@ -2,8 +2,9 @@
  * A firmware update gives a machine another device id, and its CVMs then get no keys. Only the provider says that the new
  * id is the same machine, so nothing allows it unasked. This file does no I/O.
  */
-import type { Allowlists } from "../deploy/allowlists.ts";
+
 import type { Bytes32 } from "../deploy/deployment.ts";
+import type { Allowlists } from "../deploy/membership.ts";
 import type { Cvm, Machine } from "./provider.ts";
 
 type Hosted = { readonly name: string; readonly cvm: Cvm };
