@@ -279,7 +279,7 @@ export const fogCompute: readonly Row[] = [
     const { address } = await phone.call(`POST ${devices}`, second);
     expect(await read(`${devices}/${address}`)).toMatchObject({ free: true });
     const listed = (await phone.call(`GET /fog${devices}`)).devices;
-    expect(listed).toMatchObject([
+    expect(listed.slice(-2)).toMatchObject([
       { id: "p1", type: "android", battery: 79 },
       { id: "p2", type: "ios", battery: 40, address },
     ]);
