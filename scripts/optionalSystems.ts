@@ -7,19 +7,19 @@ import type * as AbiError from "ox/AbiError";
 import type { Endpoint } from "../node/src/chain/endpoints/rpc.ts";
 import type { Layout } from "./clusterAccess/layout.ts";
 import type { Contracts } from "./clusterAccess/record.ts";
-import { currentBuild, releasedBuilds } from "./contracts/builds/build.ts";
-import { developmentChain } from "./contracts/developmentChain.ts";
 import type { NamedCreation } from "./contracts/factory.ts";
-import { computeVoteContracts, findGovernance } from "./contracts/governance.ts";
-import { findJobContracts } from "./contracts/jobBook.ts";
 import type { DevelopmentChain, Outbox } from "./contracts/outbox.ts";
 import type { OwnerCall } from "./contracts/proposal.ts";
+import type { DatabaseOptions, Diagnosis } from "./diagnoses/diagnosis.ts";
 import type { StoreClientOptions } from "./lab/chaos/clients/storeClients.ts";
 import type { JobEvidence } from "./lab/chaos/judge/findings.ts";
 import type { NodeUnderTest } from "./lab/clusterUnderTest.ts";
-import type { DatabaseOptions, Diagnosis } from "./operations/doctor/diagnosis.ts";
-import { describeRevert } from "./operations/governance/describeRevert.ts";
-import type { Cluster, Stakes, Unsettled } from "./operations/move/cluster.ts";
+import type { Cluster, Stakes, Unsettled } from "./move/cluster.ts";
+import { currentBuild, releasedBuilds } from "./optional/contracts/builds/build.ts";
+import { developmentChain } from "./optional/contracts/developmentChain.ts";
+import { computeVoteContracts, findGovernance } from "./optional/contracts/governance.ts";
+import { findJobContracts } from "./optional/contracts/jobBook.ts";
+import { describeRevert } from "./optional/governance/describeRevert.ts";
 
 export const optional: Partial<Hooks> = {
   findJobContracts,
@@ -28,15 +28,15 @@ export const optional: Partial<Hooks> = {
   describeRevert,
   developmentChain,
   builds: { currentBuild, releasedBuilds },
-  loadFollower: () => import("./commands/start/governance.ts"),
-  loadMintVote: () => import("./operations/governance/mintVote.ts"),
-  loadContainers: () => import("./operations/deployments/removeWorkloads.ts"),
-  loadMoveChecks: () => import("./operations/move/unsettled.ts"),
-  loadJobClients: () => import("./lab/chaos/clients/jobClients.ts"),
+  loadFollower: () => import("./optional/governance/followLocally.ts"),
+  loadMintVote: () => import("./optional/governance/mintVote.ts"),
+  loadContainers: () => import("./optional/deployments/removeWorkloads.ts"),
+  loadMoveChecks: () => import("./optional/moveChecks.ts"),
+  loadJobClients: () => import("./optional/jobs/chaos/jobClients.ts"),
   checkEngine: async (socket) =>
-    (await import("./operations/deployments/checkEngine.ts")).checkEngine(socket),
+    (await import("./optional/deployments/checkEngine.ts")).checkEngine(socket),
   checkDatabase: async (url, options) =>
-    (await import("./operations/doctor/database.ts")).checkDatabase(url, options),
+    (await import("./optional/mirror/checkDatabase.ts")).checkDatabase(url, options),
 };
 
 type Address = `0x${string}`;

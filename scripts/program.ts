@@ -46,7 +46,7 @@ async function carryOut([name, ...args]: readonly string[]): Promise<Result> {
 async function adaptToRehearsal(name: string, args: readonly string[]): Promise<readonly string[]> {
   const { DSTACK_CLUSTER_REHEARSAL: file = "" } = process.env;
   if (file === "" || args[0] === "--help") return args;
-  const { adaptCommand } = await import("./commands/rehearsal/adaptCommand.ts");
+  const { adaptCommand } = await import("./local/rehearsal/program/adaptCommand.ts");
   return adaptCommand(file, {
     name,
     args,

@@ -14,7 +14,7 @@ import {
     NodeStanding
 } from "../src/interfaces/MembershipTypes.sol";
 import {Dstack} from "./support/Dstack.sol";
-import {JobBookTest} from "./support/JobBookTest.sol";
+import {JobBookTest} from "./optional/support/JobBookTest.sol";
 
 /// @notice How a recovery affects the other functions. Nodes 0 to 2 are the abandoned members.
 contract AfterRecoveryTest is JobBookTest {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity 0.8.39;
 
-import {JobBookTest} from "./support/JobBookTest.sol";
+import {JobBookTest} from "./optional/support/JobBookTest.sol";
 
 /// @notice What users pay in a cluster of three: execution, calldata and the transaction's 21,000.
 /// The limits are the costs of the first release with jobs. `setUp` leaves all storage cold.

@@ -5,15 +5,15 @@
  * `src/console/`, because the node serves everything in that folder.
  */
 import type { CallsOf, Declared, ResultOf, RoutesOf } from "../client/callTypes.ts";
+import type { benchmark } from "../src/optional/benchmark/index.ts";
+import type { deployments } from "../src/optional/deployments/index.ts";
+import type { governance } from "../src/optional/governance/index.ts";
+import type { jobs } from "../src/optional/jobs/index.ts";
+import type { workers } from "../src/optional/workers/index.ts";
 import type { LogRecord } from "../src/runtime/api/evidence.ts";
 import type { LiveReport } from "../src/runtime/api/liveReport.ts";
 import type { MemberStatus, NodeStatus, PeerLink } from "../src/runtime/api/status.ts";
 import type { EffectsReport } from "../src/runtime/hosting/effectsReport.ts";
-import type { benchmark } from "../src/services/benchmark/index.ts";
-import type { deployments } from "../src/services/deployments/index.ts";
-import type { governance } from "../src/services/governance/index.ts";
-import type { jobs } from "../src/services/jobs/index.ts";
-import type { workers } from "../src/services/workers/index.ts";
 import type { ShareReport } from "../src/stateMachine/owners/report.ts";
 import type { GrantRecord } from "../src/stateMachine/private/grants.ts";
 

@@ -7,7 +7,7 @@ import { basename, dirname, join } from "node:path";
 import { type Plugin, rolldown } from "rolldown";
 import { bundles } from "../lib/bundles.ts";
 import { projectRoot } from "../lib/projectRoot.ts";
-import { includeQuoteLibrary, keepModuleUrls } from "../operations/release/bundle.ts";
+import { includeQuoteLibrary, keepModuleUrls } from "../release/bundle.ts";
 
 /**
  * Each of these modules forms one chunk with what it imports. Most commands need what `status` does, which would
@@ -15,7 +15,7 @@ import { includeQuoteLibrary, keepModuleUrls } from "../operations/release/bundl
  */
 const groups = [
   { name: "command", test: /\/scripts\/lib\/command\.ts$/, priority: 1 },
-  { name: "common", test: /\/scripts\/commands\/status\.ts$/ },
+  { name: "common", test: /\/scripts\/lab\/status\.ts$/ },
 ];
 
 /** Those of four builds or more. */

@@ -1,7 +1,7 @@
 /** Prints `dstack-cluster.js`: the client for web pages, with everything that it imports, as one ES module. */
 import { rolldown } from "rolldown";
 import { projectRoot } from "../lib/projectRoot.ts";
-import { readLicences } from "../operations/release/bundle.ts";
+import { readLicences } from "../release/bundle.ts";
 
 await using build = await rolldown({
   cwd: projectRoot,

@@ -1,9 +1,10 @@
 /** Hands `deploy` to the program that deploys a cluster, or to its rehearsal. Neither imports the other. */
+
+import { parseDeployOptions } from "../deploy/cli.ts";
+import type { ParsedDeployOptions } from "../deploy/options.ts";
+import { requireNoProviderOptions } from "../deploy/provision/providerOptions.ts";
+import type { Recorder } from "../deploy/report/recorder.ts";
 import { type Result, UsageError } from "../lib/command.ts";
-import type { ParsedDeployOptions } from "../operations/deploy/options.ts";
-import type { Recorder } from "../operations/report/recorder.ts";
-import { parseDeployOptions } from "./deploy/cli.ts";
-import { requireNoProviderOptions } from "./deploy/providerOptions.ts";
 
 export async function main(args: readonly string[]): Promise<Result> {
   const options = parseDeployOptions(args);
@@ -11,17 +12,17 @@ export async function main(args: readonly string[]): Promise<Result> {
     throw new UsageError("--replay: expected --phala and --rehearse as well");
   if (options.cloudMachines !== undefined && !(options.phala === true && options.rehearse))
     throw new UsageError("--cloud-machines: expected --phala and --rehearse as well");
-  const { withFailureReport } = await import("./deploy/failureReport.ts");
+  const { withFailureReport } = await import("../deploy/report/failureReport.ts");
   if (!options.rehearse) return withFailureReport(options, deployCluster);
-  const { withoutAbsentServices } = await import("./rehearsal/absentServices.ts");
+  const { withoutAbsentServices } = await import("../local/rehearsal/program/absentServices.ts");
   return withoutAbsentServices(options, (rest) => withFailureReport(rest, deployCluster));
 }
 
 async function deployCluster(options: ParsedDeployOptions, recorder: Recorder): Promise<Result> {
   if (options.phala === true || options.vmm !== undefined) {
-    const { provision } = await import("./deploy/provision.ts");
+    const { provision } = await import("../deploy/provision/provision.ts");
     if (options.rehearse)
-      return (await import("./rehearsal/provider.ts")).rehearseProvider(
+      return (await import("../local/rehearsal/program/provider.ts")).rehearseProvider(
         options,
         provision,
         recorder,
@@ -30,7 +31,7 @@ async function deployCluster(options: ParsedDeployOptions, recorder: Recorder): 
     return provision(options, process.env, recorder);
   }
   requireNoProviderOptions(options);
-  const { deployWithLock } = await import("./deploy/main.ts");
+  const { deployWithLock } = await import("../deploy/main.ts");
   if (!options.rehearse) return deployWithLock(options);
-  return (await import("./rehearsal/main.ts")).rehearse(options, deployWithLock);
+  return (await import("../local/rehearsal/program/main.ts")).rehearse(options, deployWithLock);
 }

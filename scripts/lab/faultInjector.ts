@@ -16,7 +16,7 @@ import type {
   ProviderBehaviour,
   ProviderCallers,
 } from "../local/control/messages.ts";
-import type { Observation } from "./observation.ts";
+import type { Observation } from "../local/observation.ts";
 
 export type FaultInjector = {
   observe(): Promise<Observation>;

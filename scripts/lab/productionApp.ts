@@ -4,7 +4,7 @@ import { anyKey } from "../clusterAccess/tls.ts";
 import { describeError, StartError } from "../lib/failure.ts";
 import { pollUntil } from "../lib/wait.ts";
 import type { Cluster, Sidecar } from "../local/clusterType.ts";
-import { callOnce } from "../operations/store/etcd.ts";
+import { callOnce } from "../store/etcd.ts";
 import { createRootLogin, type RootLogin } from "./rootLogin.ts";
 
 export type ProductionApp = {

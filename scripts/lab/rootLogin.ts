@@ -5,7 +5,7 @@
 
 import { RefusedError } from "../clusterAccess/request.ts";
 import { anyKey } from "../clusterAccess/tls.ts";
-import { callOnce } from "../operations/store/etcd.ts";
+import { callOnce } from "../store/etcd.ts";
 
 export type RootLogin = {
   /**

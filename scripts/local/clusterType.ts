@@ -1,8 +1,8 @@
+import type { SourceOptions } from "../backup/openSource.ts";
+import type { RestoreResult } from "../backup/restore.ts";
 import type { Layout } from "../clusterAccess/layout.ts";
 import type { ClusterRecord, Contracts } from "../clusterAccess/record.ts";
 import type { RecordedProcess } from "../lib/supervisor.ts";
-import type { SourceOptions } from "../operations/backup/openSource.ts";
-import type { RestoreResult } from "../operations/backup/restore.ts";
 import type { FaultRequest, NodeFaultLabel } from "./control/messages.ts";
 import type { ChangeOptions, LeaveOptions } from "./members/changes.ts";
 

@@ -3,6 +3,7 @@
 import { mkdir, rm } from "node:fs/promises";
 import { StorageError } from "../../node/src/storage/faults.ts";
 import { lockDirectory } from "../../node/src/storage/lock.ts";
+import type { RestoreSource } from "../backup/source.ts";
 import { withLocalSite } from "../clusterAccess/addresses.ts";
 import {
   createDirectories,
@@ -29,7 +30,6 @@ import type { Command } from "../lib/child.ts";
 import { describeError, StartError } from "../lib/failure.ts";
 import { identifyProcess } from "../lib/identity.ts";
 import { createSupervisor, type Supervisor } from "../lib/supervisor.ts";
-import type { RestoreSource } from "../operations/backup/source.ts";
 import { repairChainState } from "./chain/chainState.ts";
 import type { FaultInjection } from "./control/injectors.ts";
 import type { OnProviderCall } from "./network/providerSet.ts";

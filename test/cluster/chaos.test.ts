@@ -5,7 +5,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
-import { chaosEnvironment } from "../../scripts/commands/chaos/main.ts";
 import { allFaults } from "../../scripts/lab/chaos/faults/all.ts";
 import { slowBlocks } from "../../scripts/lab/chaos/faults/chain.ts";
 import {
@@ -16,6 +15,7 @@ import {
 } from "../../scripts/lab/chaos/faults/fault.ts";
 import { judge } from "../../scripts/lab/chaos/judge/judge.ts";
 import { faultsThatAllowWrites } from "../../scripts/lab/chaos/judge/serviceChecks.ts";
+import { chaosEnvironment } from "../../scripts/lab/chaos/main.ts";
 import { writeReport } from "../../scripts/lab/chaos/report/files.ts";
 import { type Run, run } from "../../scripts/lab/chaos/run.ts";
 import { drawSchedule, type PlannedFault } from "../../scripts/lab/chaos/schedule/schedule.ts";

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { createClient } from "../../node/client/index.ts";
 import type { counter } from "../../node/src/services/counter/index.ts";
 import type { flags } from "../../node/src/services/flags/index.ts";
-import { rosterOf, verifyProof, verifyReceipt } from "../../scripts/commands/receipt/library.ts";
+import { rosterOf, verifyProof, verifyReceipt } from "../../scripts/verify/receipts/library.ts";
 import { noBrowser } from "../support/browser.ts";
 import { leaderPosition, useCluster } from "../support/cluster.ts";
 import { openPage } from "./browser.ts";

@@ -1,8 +1,8 @@
 /** `connect` serves its clients while RPC providers fail, in the production shape. */
 import { afterEach, expect, test } from "vitest";
 import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
-import { resolveAccess } from "../../scripts/commands/shared/openStore.ts";
-import { openContract } from "../../scripts/operations/verify/contract.ts";
+import { resolveAccess } from "../../scripts/store/openStore.ts";
+import { openContract } from "../../scripts/verify/contract.ts";
 import { leaderSeenBy } from "../support/clients.ts";
 import { leaderPosition, setProvider, useCluster } from "../support/cluster.ts";
 import { tryCli } from "../support/commandLine.ts";

@@ -18,10 +18,6 @@ import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { livePath } from "../../node/src/http/routes/live.ts";
 import { createLayout } from "../../scripts/clusterAccess/layout.ts";
 import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
-import { main as governance } from "../../scripts/commands/governance/main.ts";
-import { main as workload } from "../../scripts/commands/workload.ts";
-import { developmentGovernanceCreation } from "../../scripts/contracts/governance.ts";
-import { computeJobAddresses } from "../../scripts/contracts/jobBook.ts";
 import { developmentAccount } from "../../scripts/contracts/outbox.ts";
 import type { Cluster } from "../../scripts/local/clusterType.ts";
 import { startCluster } from "../../scripts/local/launch.ts";
@@ -29,6 +25,10 @@ import {
   type FaultInjectionHandle,
   openFaultInjection,
 } from "../../scripts/local/network/faultInjection.ts";
+import { developmentGovernanceCreation } from "../../scripts/optional/contracts/governance.ts";
+import { computeJobAddresses } from "../../scripts/optional/contracts/jobBook.ts";
+import { main as governance } from "../../scripts/optional/governance/main.ts";
+import { main as workload } from "../../scripts/owner/workload.ts";
 import { findAccessibilityViolations, launchBrowser, noBrowser } from "../support/browser.ts";
 import { getJson, increment, leaderSeenBy } from "../support/clients.ts";
 import { createMarketClient } from "../support/market.ts";

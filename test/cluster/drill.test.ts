@@ -9,7 +9,7 @@ import { readRecord } from "../../scripts/clusterAccess/record.ts";
 import { get } from "../../scripts/clusterAccess/request.ts";
 import { anyKey } from "../../scripts/clusterAccess/tls.ts";
 import { openOutbox } from "../../scripts/contracts/outbox.ts";
-import { openEtcd } from "../../scripts/operations/store/etcd.ts";
+import { openEtcd } from "../../scripts/store/etcd.ts";
 import { useCluster } from "../support/cluster.ts";
 import { tryCli } from "../support/commandLine.ts";
 import { expectExit } from "../support/expectExit.ts";

@@ -16,7 +16,7 @@ import { hash } from "../../node/src/consensus/state/ids.ts";
 import { openEnclave } from "../../node/src/tee/own/enclave.ts";
 import { guestSocket } from "../../scripts/clusterAccess/layout.ts";
 import { readRecord } from "../../scripts/clusterAccess/record.ts";
-import { readRoster } from "../../scripts/operations/receipts/roster.ts";
+import { readRoster } from "../../scripts/verify/receipts/roster.ts";
 import { getJson, increment, type Status } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
 import { patienceMs } from "../support/patience.ts";

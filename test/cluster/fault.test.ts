@@ -6,8 +6,8 @@ import type { ClockStatus } from "../../node/src/runtime/clock/clusterClock.ts";
 import { createLayout } from "../../scripts/clusterAccess/layout.ts";
 import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
 import { readRecord } from "../../scripts/clusterAccess/record.ts";
-import { findLeader, startFaultCluster } from "../scripts/commands/fault/faultCluster.ts";
-import { increment } from "../scripts/commands/start/command.ts";
+import { findLeader, startFaultCluster } from "../scripts/lab/faults/faultCluster.ts";
+import { increment } from "../scripts/local/start/command.ts";
 import { getJson, type Status } from "../support/clients.ts";
 
 const faultsBasePort = await findBasePort(3);

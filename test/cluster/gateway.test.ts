@@ -8,7 +8,7 @@ import { createTransport } from "../../scripts/clusterAccess/transport.ts";
 import { gatewayServers } from "../../simulator/src/gateway.ts";
 import { gatewayLimits } from "../../simulator/src/gatewayRelay.ts";
 import { close } from "../../simulator/src/listen.ts";
-import { type Document, run } from "../scripts/commands/verify/run.ts";
+import { type Document, run } from "../scripts/verify/run.ts";
 import { useCluster } from "../support/cluster.ts";
 import { sharedFolder } from "../support/folders.ts";
 import { patienceMs } from "../support/patience.ts";

@@ -6,7 +6,7 @@ import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
-import { startFaultCluster } from "../scripts/commands/fault/faultCluster.ts";
+import { startFaultCluster } from "../scripts/lab/faults/faultCluster.ts";
 
 /** The order matters: one example kills a leader, and the next ones find the cluster healed. */
 const examples = [

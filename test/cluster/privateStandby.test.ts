@@ -2,11 +2,11 @@
 import { rm } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { expect, test } from "vitest";
+import { checkStandby } from "../../scripts/doctor/standby.ts";
 import { startAppAgent } from "../../scripts/local/app/agent.ts";
 import { setUp } from "../../scripts/local/chain/setup.ts";
 import type { Cluster } from "../../scripts/local/clusterType.ts";
 import type { AdaptNode } from "../../scripts/local/context.ts";
-import { checkStandby } from "../../scripts/operations/doctor/standby.ts";
 import { getJson } from "../support/clients.ts";
 import { outgrowLog, useCluster } from "../support/cluster.ts";
 import { runCli, tryCli } from "../support/commandLine.ts";

@@ -7,7 +7,7 @@ import { createInterface } from "node:readline";
 import { expect, onTestFinished, test } from "vitest";
 import { developmentAccount } from "../../scripts/contracts/outbox.ts";
 import { identifyProcess } from "../../scripts/lib/identity.ts";
-import { computeComposeHash } from "../../scripts/operations/release/composeHash.ts";
+import { computeComposeHash } from "../../scripts/release/composeHash.ts";
 import { program, tryCli } from "../support/commandLine.ts";
 import { temporaryFolder } from "../support/folders.ts";
 

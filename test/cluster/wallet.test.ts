@@ -1,8 +1,8 @@
 /** A service's wallet on a real cluster, as its operator sees it. */
 import { resolve } from "node:path";
 import { expect, test } from "vitest";
-import { main as runEffects } from "../../scripts/commands/effects.ts";
-import { checkEffects } from "../../scripts/operations/doctor/effects.ts";
+import { checkEffects } from "../../scripts/doctor/effects.ts";
+import { main as runEffects } from "../../scripts/store/effects.ts";
 import { getJson } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
 import { patienceMs } from "../support/patience.ts";

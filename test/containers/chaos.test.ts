@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { docker } from "../../scripts/clusterAccess/docker/docker.ts";
 import { buildReservationMs, findBasePort } from "../../scripts/clusterAccess/ports.ts";
-import { chaosEnvironment } from "../../scripts/commands/chaos/main.ts";
+import { chaosEnvironment } from "../../scripts/lab/chaos/main.ts";
 import type { ClusterUnderTest } from "../../scripts/lab/clusterUnderTest.ts";
 import { inspectContainer } from "../../scripts/lab/containers/containers.ts";
 import { openProject } from "../../scripts/lab/containers/project.ts";

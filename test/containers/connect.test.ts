@@ -20,7 +20,7 @@ test("the image has no file of a package that the sidecar does not load", async 
   const image = `dstack-cluster:test-${await freePort()}-connect`;
   await docker(["build", "-f", "compose/Dockerfile", "--target", "connect", "-t", image, "."]);
   onTestFinished(() => docker(["image", "rm", image]).then(() => undefined), patienceMs);
-  const tool = join(import.meta.dirname, "../../scripts/operations/release/loadedPackages.ts");
+  const tool = join(import.meta.dirname, "../../scripts/release/loadedPackages.ts");
   const listFiles = async (program: string, ...args: string[]) => {
     const options = ["--rm", "--read-only", "--user=0", "--volume", `${tool}:/tool.mts:ro`];
     const output = await docker(["run", ...options, "--entrypoint", program, image, ...args]);

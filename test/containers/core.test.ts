@@ -46,9 +46,11 @@ async function readSourceRows(url?: string): Promise<z.infer<typeof rangeSchema>
 
 test("the core image has no module and no package of an optional service", async () => {
   const run = ["run", "--rm", "--network=none", `${project.image}-core`];
-  const names = (await docker([...run, "ls", "node_modules", "node/src/services"])).split("\n");
+  const names = (
+    await docker([...run, "ls", "node_modules", "node/src", "node/src/services"])
+  ).split("\n");
   expect(names).toEqual(expect.arrayContaining(["counter", "hono"]));
-  for (const name of ["jobs", "events", "pg", "ipfs-unixfs-importer"]) {
+  for (const name of ["optional", "events", "pg", "ipfs-unixfs-importer"]) {
     expect(names).not.toContain(name);
   }
 });

@@ -1,12 +1,8 @@
 /** `dstack-cluster fault` as a person runs it, against a cluster of containers. */
 import { afterAll, beforeAll, expect, test } from "vitest";
-import {
-  type FaultResult,
-  findLeader,
-  parseNodeRows,
-} from "../scripts/commands/fault/faultCluster.ts";
-import { callScript, increment } from "../scripts/commands/start/command.ts";
 import { failureScripts, runFailureScript } from "../scripts/failures/run.ts";
+import { type FaultResult, findLeader, parseNodeRows } from "../scripts/lab/faults/faultCluster.ts";
+import { callScript, increment } from "../scripts/local/start/command.ts";
 import { openProject, type Project } from "./project.ts";
 
 let project: Project;

@@ -6,8 +6,8 @@ import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import { z } from "zod";
-import { checkRelease } from "../../scripts/operations/release/check.ts";
-import { makeRelease } from "../../scripts/operations/release/make.ts";
+import { checkRelease } from "../../scripts/release/check.ts";
+import { makeRelease } from "../../scripts/release/make.ts";
 import { temporaryFolder } from "../support/folders.ts";
 
 const execute = promisify(execFile);

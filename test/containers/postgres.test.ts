@@ -2,7 +2,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import pg from "pg";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { callScript } from "../scripts/commands/start/command.ts";
+import { callScript } from "../scripts/local/start/command.ts";
 import { docker, openProject, type Project } from "./project.ts";
 
 const machines = [1, 2, 3] as const;

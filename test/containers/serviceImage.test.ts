@@ -5,7 +5,7 @@ import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { buildReservationMs, findBasePort } from "../../scripts/clusterAccess/ports.ts";
-import type { Release } from "../../scripts/operations/release/records.ts";
+import type { Release } from "../../scripts/release/records.ts";
 import { program, runCli } from "../support/commandLine.ts";
 import { sharedFolder } from "../support/folders.ts";
 import { patienceMs } from "../support/patience.ts";
@@ -91,7 +91,7 @@ describe.skipIf(!hasPrograms)("a service's image", { timeout: buildMs }, () => {
     expect(files).toMatch(/^\/app\/node_modules\/ms\/index\.js$/m);
     expect(files).toMatch(/^\/app\/node_modules\/scripted\/index\.js$/m);
     expect(files).not.toMatch(
-      /\.env|\.npmrc|untracked|scripted\/built|services\/jobs\/index|node_modules\/(pg|viem|typescript)$/m,
+      /\.env|\.npmrc|untracked|scripted\/built|optional\/jobs\/index|node_modules\/(pg|viem|typescript)$/m,
     );
     const bundle = "dstack-cluster/dist/node/src/runNode.js";
     const inImage = await docker([

@@ -2,12 +2,12 @@
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { writeFiles } from "../../scripts/operations/deploy/files.ts";
-import { blankDeployment } from "../scripts/commands/deploy/samples.ts";
+import { writeFiles } from "../../scripts/deploymentState/files.ts";
+import { blankDeployment } from "../scripts/deploy/samples.ts";
 import { temporaryFolder } from "../support/folders.ts";
 import { findProblems } from "./phalaCli.ts";
 
-const scriptTemplate = "scripts/operations/deploy/hosts.ts";
+const scriptTemplate = "scripts/deploymentState/hosts.ts";
 /** It starts a code span or a line of a shell, or has a word after it that only a command has. */
 const commandPattern =
   /(?:(?<=`|^[ #]*|\$\(|[{!] )phala |(?<![-\w./@])phala (?=deploy|cvms|api|envs|logs))([^`|\n)\]]*)/gm;

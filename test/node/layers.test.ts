@@ -1,6 +1,6 @@
 /** The rules for imports. node/README.md and scripts/README.md explain the layers. */
-import { readFileSync } from "node:fs";
-import { relative } from "node:path";
+import { globSync, readFileSync } from "node:fs";
+import { dirname, relative } from "node:path";
 import { describe, expect, test } from "vitest";
 import { services } from "../../node/src/services/registry.ts";
 import {
@@ -22,6 +22,7 @@ const nodeLayers: Layers = [
   ["startup", "testing"],
   ["chain", "config", "http", "storage", "tee", "telemetry", "transport"],
   ["runtime"],
+  ["optional"],
   ["services"],
   ["sealed"],
   ["framework"],
@@ -35,11 +36,17 @@ const scriptLayers: Layers = [
   ["dstack-cluster"],
   ["main"],
   ["program", "examples", "build"],
-  ["optionalSystems"],
-  ["commands"],
-  ["lab"],
+  ["commands", "optionalSystems"],
+  ["optional"],
+  ["lab", "members"],
   ["local"],
-  ["operations"],
+  ["doctor", "logs", "move", "new", "owner", "signIn"],
+  ["deploy"],
+  ["backup", "connect", "diagnoses"],
+  ["store"],
+  ["verify"],
+  ["deploymentState"],
+  ["release"],
   ["clusterAccess"],
   ["contracts"],
   ["lib"],
@@ -47,12 +54,10 @@ const scriptLayers: Layers = [
 ];
 /** Modules that may import no package at all. */
 const pureModules = ["stateMachine", "consensus", "errors", "store"];
-/** The commands that run, show or test a cluster on this machine. All others are for operators. */
-const localCommands = [
-  "app",
-  ...["start", "stop", "status", "members"],
-  ...["fault", "demo", "chaos", "soak", "bench", "sim", "rehearsal"],
-];
+/** Only these import the optional systems. The commands have a table of their own, because they import the core. */
+const nodeTable = `${node}/services/optional.ts`;
+const hookTable = "scripts/optionalSystems.ts";
+const commandTable = "scripts/commands/table.ts";
 
 /** The folder or file directly below `folder` that holds `path`. */
 function findModule(folder: string, path: string): string {
@@ -82,7 +87,7 @@ describe.each([
 
   test("imports point only to the same layer or to inner layers", () => {
     const outward = listImports(folder)
-      .filter(({ from, to }) => isLayered(from) && to !== "scripts/optionalSystems.ts")
+      .filter(({ from, to }) => isLayered(from) && from !== nodeTable && to !== hookTable)
       .filter(({ from, to }) => findModule(folder, from) !== findModule(folder, to))
       .filter(({ from, to }) => findLayer(to) <= findLayer(from));
     expect(outward.map(format)).toEqual([]);
@@ -103,6 +108,7 @@ describe("import cycles", () => {
   test.each([
     [`${node}/http`, /\/http\/(?:auth|credentials|etcd)\//],
     [`${node}/services`, /\/services\//],
+    [`${node}/optional`, /\/optional\//],
   ])("in %s, no subfolders that match %s import each other", (folder, pattern) => {
     const imports = listImports(folder)
       .filter(({ from }) => pattern.test(from))
@@ -112,25 +118,44 @@ describe("import cycles", () => {
   });
 });
 
+test("only the tables import the optional systems", () => {
+  const importers = ["node", "scripts", "simulator"]
+    .flatMap(listImports)
+    .filter(({ from, to }) => to.includes("/optional/") && !from.includes("/optional/"))
+    // The examples are users' programs. The console's pages take only types, through one file.
+    .filter(({ from }) => !/^(?:scripts\/examples\/|node\/browser\/responses\.ts)/.test(from));
+  expect(new Set(importers.map(({ from }) => from))).toEqual(
+    new Set([nodeTable, hookTable, commandTable]),
+  );
+});
+
+test("no contract of the core imports an optional one", () => {
+  const importers = globSync("contracts/src/**/*.sol").filter((file) =>
+    readSpecifiers(file).some((specifier) => specifier.includes("optional/")),
+  );
+  expect(importers).toEqual([]);
+});
+
 describe("the commands", () => {
-  const folder = "scripts/commands";
-  // These are not commands: they find the one that the user named.
-  const dispatchers = ["table", "deployOrRehearse"];
-  const imports = listImports(folder).filter(
-    ({ from }) => !dispatchers.includes(findModule(folder, from)),
+  const imports = listImports("scripts").filter(
+    ({ from }) => !from.startsWith("scripts/commands/"),
   );
 
-  test("no command imports another", () => {
+  test("a command's options and program are imported only from within its folder", () => {
+    const entries = listImports("scripts/commands")
+      .filter(({ from, to }) => from === commandTable && !to.startsWith("scripts/lib/"))
+      .map(({ to }) => to);
     const sideways = imports.filter(
-      ({ from, to }) =>
-        !["..", "shared", findModule(folder, from)].includes(findModule(folder, to)),
+      ({ from, to }) => entries.includes(to) && !from.startsWith(`${dirname(to)}/`),
     );
     expect(sideways.map(format)).toEqual([]);
   });
 
   test("no operator command imports the lab, the local cluster, the simulator or tests", () => {
+    const local =
+      /^scripts\/(?:build|contracts\/kms|lab|local|members\/\w+\.ts|program|optionalSystems|optional\/jobs\/(?:chaos|demo))/;
     const forbidden = imports
-      .filter(({ from }) => !localCommands.includes(findModule(folder, from)))
+      .filter(({ from }) => !local.test(from))
       .filter(({ to }) => /^(?:scripts\/(?:lab|local)|simulator|test)\//.test(to));
     expect(forbidden.map(format)).toEqual([]);
   });
@@ -152,7 +177,8 @@ test("only runNode.ts reads the environment variables", () => {
 });
 
 describe("the core of the node knows no service", () => {
-  const isCore = (file: string) => !["services", "console"].includes(findModule(node, file));
+  const isCore = (file: string) =>
+    !["services", "optional", "console"].includes(findModule(node, file));
 
   test("only the start-up code imports from the services folder, and only the list of services", () => {
     const imported = listImports(node)

@@ -6,12 +6,12 @@ import { spawnSync } from "node:child_process";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
 import { expect, test } from "vitest";
-import { exportCommit } from "../../scripts/operations/release/commit.ts";
+import { exportCommit } from "../../scripts/release/commit.ts";
 import { findMarkers, markers } from "../cluster/markers/markers.ts";
 import { temporaryFolder } from "../support/folders.ts";
 import { listAllFiles } from "../support/searchFiles.ts";
 import { commitAll, createServiceProject, runShell } from "../support/serviceProject.ts";
-import { useDeployBed } from "./commands/deploy/bed/deployBed.ts";
+import { useDeployBed } from "./deploy/bed/deployBed.ts";
 
 const bed = await useDeployBed();
 
@@ -53,7 +53,7 @@ test("a service's image has no token of npm, and no secret from beside the sourc
     "node_modules/dstack-cluster/package.json": "{}",
     "node_modules/dstack-cluster/dist/node/src/startup/services.js": "",
   });
-  const program = resolve("scripts/operations/release/serviceImage.ts");
+  const program = resolve("scripts/release/serviceImage.ts");
   const { stderr } = spawnSync(process.execPath, [program, "node"], {
     cwd: context,
     encoding: "utf8",

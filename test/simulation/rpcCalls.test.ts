@@ -2,7 +2,7 @@
 import { syncBuiltinESMExports } from "node:module";
 import timers from "node:timers/promises";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { estimateMonthlyCalls } from "../../scripts/operations/deploy/rpcCalls.ts";
+import { estimateMonthlyCalls } from "../../scripts/deploy/rpcCalls.ts";
 import { type MeteredMember, startMeteredMember } from "./meteredMember.ts";
 
 const dayMs = 86_400_000;

@@ -44,10 +44,10 @@ import {
 } from "../../node/src/stateMachine/stateMachine.ts";
 import { recordsAt } from "../../node/src/store/snapshot.ts";
 import type { ValueWriter } from "../../node/src/store/storedValues.ts";
+import { withSource } from "../../scripts/backup/openSource.ts";
+import { type RestoreOptions, restoreSource } from "../../scripts/backup/restore.ts";
 import { RefusedError } from "../../scripts/clusterAccess/request.ts";
-import { withSource } from "../../scripts/operations/backup/openSource.ts";
-import { type RestoreOptions, restoreSource } from "../../scripts/operations/backup/restore.ts";
-import type { Etcd } from "../../scripts/operations/store/etcd.ts";
+import type { Etcd } from "../../scripts/store/etcd.ts";
 import { a } from "../node/consensus/boots.ts";
 import { client } from "../node/http/etcd/client.ts";
 import { fixture } from "../node/http/fixture.ts";

@@ -1,9 +1,9 @@
 /** Recoveries for the members of backupCluster.ts, which have no chain. */
 import { hash } from "node:crypto";
 import type { KnownRecovery } from "../../node/src/stateMachine/backup/recovery.ts";
-import type { BackupSource } from "../../scripts/operations/backup/backupFile.ts";
-import { withSource } from "../../scripts/operations/backup/openSource.ts";
-import { restoreDeclared } from "../../scripts/operations/recovery/restoreDeclared.ts";
+import type { BackupSource } from "../../scripts/backup/backupFile.ts";
+import { withSource } from "../../scripts/backup/openSource.ts";
+import { restoreDeclared } from "../../scripts/backup/restoreDeclared.ts";
 import type { BackupCluster } from "./backupCluster.ts";
 
 /** Give the result to a new cluster as `recovery: () => declared`. */

@@ -1,8 +1,8 @@
 /** Backs up and recovers the cluster of `useCluster`. For single steps, use `cluster.recovery`. */
 import { randomUUID } from "node:crypto";
 import { join } from "node:path";
+import type { RestoreResult } from "../../scripts/backup/restore.ts";
 import type { Cluster } from "../../scripts/local/clusterType.ts";
-import type { RestoreResult } from "../../scripts/operations/backup/restore.ts";
 import { runCli } from "./commandLine.ts";
 
 /** @returns a new file in the data directory */

@@ -1,7 +1,7 @@
 /** Searches the data directory of a running member. */
 import { readdirSync, readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { maskedSuffix, openMask } from "../../node/src/services/content/files.ts";
+import { maskedSuffix, openMask } from "../../node/src/optional/content/files.ts";
 import { sha256Chain } from "../../node/src/storage/digest.ts";
 import {
   hasMaskedFormat,
@@ -26,7 +26,7 @@ import { emptyKeyspace, visitVersions } from "../../node/src/store/keyspace.ts";
 import { finish } from "../../node/src/store/steps.ts";
 import { StoredVersion, sizeInFile } from "../../node/src/store/storedValues.ts";
 import { readSealedValues } from "../../node/src/store/writes.ts";
-import { listValueFiles } from "../../scripts/operations/store/directoryValues.ts";
+import { listValueFiles } from "../../scripts/store/directoryValues.ts";
 
 export function listAllFiles(directory: string): readonly string[] {
   return readdirSync(directory, { recursive: true, withFileTypes: true })

@@ -51,7 +51,7 @@ export function writeManifest(project: string, changes: object = {}): void {
 export function createServiceProject(subfolder = ""): string {
   const repository = temporaryFolder();
   const project = join(repository, subfolder);
-  cpSync(join(root, "scripts/commands/new/template"), project, { recursive: true });
+  cpSync(join(root, "scripts/new/template"), project, { recursive: true });
   writeManifest(project);
   writeFileSync(
     join(project, "package-lock.json"),

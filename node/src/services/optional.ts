@@ -28,47 +28,49 @@ const loaders: Partial<Record<BuiltInName, ServiceLoader>> = {
     importAliases: () => import("./events/aliases.ts"),
   },
   workers: {
-    load: async () => (await import("./workers/index.ts")).workers,
-    importAliases: () => import("./workers/aliases.ts"),
+    load: async () => (await import("../optional/workers/index.ts")).workers,
+    importAliases: () => import("../optional/workers/aliases.ts"),
   },
   jobs: {
-    load: async () => (await import("./jobs/index.ts")).jobs,
-    importAliases: () => import("./jobs/aliases.ts"),
+    load: async () => (await import("../optional/jobs/index.ts")).jobs,
+    importAliases: () => import("../optional/jobs/aliases.ts"),
   },
   content: {
     async load({ ipfsApiUrl }) {
-      const { content, createContentService } = await import("./content/index.ts");
+      const { content, createContentService } = await import("../optional/content/index.ts");
       return ipfsApiUrl === null ? content : createContentService(ipfsApiUrl);
     },
   },
   deployments: {
     async load({ dockerSocket, frontPorts, capacity, capacityMemoryMb: memoryMb }) {
-      const { deployments, createDeploymentsService } = await import("./deployments/index.ts");
+      const { deployments, createDeploymentsService } = await import(
+        "../optional/deployments/index.ts"
+      );
       if (dockerSocket === null && frontPorts === null) return deployments;
       const machine = { socket: dockerSocket, isSealed: capacity === "sealed", memoryMb };
       return createDeploymentsService(machine, frontPorts);
     },
   },
   governance: {
-    load: async () => (await import("./governance/index.ts")).governance,
-    importAliases: () => import("./governance/aliases.ts"),
+    load: async () => (await import("../optional/governance/index.ts")).governance,
+    importAliases: () => import("../optional/governance/aliases.ts"),
   },
   reputation: {
     load: async ({ reputationBook }) =>
-      (await import("./reputation/index.ts")).createReputationService(reputationBook),
+      (await import("../optional/reputation/index.ts")).createReputationService(reputationBook),
   },
   privacy: {
-    load: async () => (await import("./privacy/index.ts")).createPrivacyService(),
-    importAliases: () => import("./privacy/aliases.ts"),
+    load: async () => (await import("../optional/privacy/index.ts")).createPrivacyService(),
+    importAliases: () => import("../optional/privacy/aliases.ts"),
   },
   benchmark: {
-    load: async () => (await import("./benchmark/index.ts")).benchmark,
-    importAliases: () => import("./benchmark/aliases.ts"),
+    load: async () => (await import("../optional/benchmark/index.ts")).benchmark,
+    importAliases: () => import("../optional/benchmark/aliases.ts"),
   },
 };
 
 export const optional: OptionalServices = {
   loaders,
   loadMirror: async (databaseUrl) =>
-    (await import("./mirror/index.ts")).createMirrorService(databaseUrl),
+    (await import("../optional/mirror/index.ts")).createMirrorService(databaseUrl),
 };

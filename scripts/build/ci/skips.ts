@@ -58,7 +58,7 @@ const withoutRecordings: readonly AllowedSkip[] = [
 const withoutHistory: readonly AllowedSkip[] = [
   "test/cluster/rollingUpdate.test.ts",
   "test/cluster/sidecarUpgrade.test.ts",
-  "test/scripts/commands/deploy/releasedOperations.test.ts",
+  "test/scripts/deploy/releasedOperations.test.ts",
 ].map((path) => ({ path, reason: "this shallow clone lacks the commit of the last release" }));
 
 export function checkSkips(

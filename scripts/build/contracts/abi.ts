@@ -45,11 +45,11 @@ function generateModules(): readonly (readonly [path: string, text: string])[] {
   const governance = ["ClusterToken", "ClusterStaking", "ClusterGovernor", "ClusterParams"];
   return [
     formatModule(
-      "node/src/chain/abi/governance.abi.ts",
+      "scripts/optional/contracts/governance.abi.ts",
       governance.map((name) => formatAbi(lowerFirst(name), readArtefact(name))).join("\n\n"),
     ),
     formatModule(
-      "scripts/contracts/governance.bytecode.ts",
+      "scripts/optional/contracts/governance.bytecode.ts",
       [
         formatBytecode("clusterToken", readArtefact("ClusterToken")),
         formatAbi("clusterGovernance", readArtefact("ClusterGovernance")),
@@ -63,30 +63,37 @@ function generateModules(): readonly (readonly [path: string, text: string])[] {
     ),
     formatModule("node/src/chain/abi/workloads.abi.ts", formatAbi("workloads", workloads)),
     formatModule("scripts/contracts/workloads.bytecode.ts", formatBytecode("workloads", workloads)),
-    formatModule("node/src/chain/abi/jobBook.abi.ts", formatAbi("jobBook", jobBook)),
-    formatModule("scripts/contracts/jobBook.bytecode.ts", formatBytecode("jobBook", jobBook)),
+    formatModule("scripts/optional/contracts/jobBook.abi.ts", formatAbi("jobBook", jobBook)),
     formatModule(
-      "node/src/chain/abi/reputationBook.abi.ts",
+      "scripts/optional/contracts/jobBook.bytecode.ts",
+      formatBytecode("jobBook", jobBook),
+    ),
+    formatModule(
+      "scripts/optional/contracts/reputationBook.abi.ts",
       formatAbi("reputationBook", reputationBook),
     ),
     formatModule(
-      "scripts/contracts/reputationBook.bytecode.ts",
+      "scripts/optional/contracts/reputationBook.bytecode.ts",
       formatBytecode("reputationBook", reputationBook),
     ),
     formatModule(
-      "node/src/chain/abi/deploymentBook.abi.ts",
+      "scripts/optional/contracts/deploymentBook.abi.ts",
       formatAbi("deploymentBook", deploymentBook),
     ),
     formatModule(
-      "scripts/contracts/deploymentBook.bytecode.ts",
+      "scripts/optional/contracts/deploymentBook.bytecode.ts",
       formatBytecode("deploymentBook", deploymentBook),
     ),
     formatModule(
       "scripts/contracts/receiptVerifier.ts",
       `${formatAbi("receiptVerifier", verifier)}\n\n${formatBytecode("receiptVerifier", verifier)}`,
     ),
-    ...standIns.map(generateCommandLineModule),
-    ...["CanteenFront", "LamdaRegistry", "TimelockController"].map(generateCommandLineModule),
+    ...[...standIns, "TimelockController"].map((name) =>
+      generateCommandLineModule(name, "scripts"),
+    ),
+    ...["CanteenFront", "LamdaRegistry"].map((name) =>
+      generateCommandLineModule(name, "scripts/optional"),
+    ),
     generateExampleArtefact(),
   ];
 }
@@ -98,10 +105,13 @@ function generateExampleArtefact(): readonly [path: string, text: string] {
 }
 
 /** Nodes never call these contracts, so their ABIs stay with the command line. */
-function generateCommandLineModule(contract: string): readonly [path: string, text: string] {
+function generateCommandLineModule(
+  contract: string,
+  folder: string,
+): readonly [path: string, text: string] {
   const [name, artefact] = [lowerFirst(contract), readArtefact(contract)];
   return formatModule(
-    `scripts/contracts/${name}.ts`,
+    `${folder}/contracts/${name}.ts`,
     `${formatAbi(name, artefact)}\n\n${formatBytecode(name, artefact)}`,
   );
 }

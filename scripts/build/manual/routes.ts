@@ -27,7 +27,7 @@ const aliasesIntroduction =
 export function generateRoutesPage(): Pages {
   // No request is handled here.
   const routes = listRoutes({ services, aliases }, () => Response.error());
-  const page = formatPage("Routes", "node/src/http/routes and node/src/services", [
+  const page = formatPage("Routes", "node/src/http/routes and the services", [
     introduction,
     "## The node",
     'Here, "root" is the store\'s user `root`.',

@@ -1,7 +1,8 @@
 /** The standalone entry point of `connect`, which its container image runs. */
+
+import { main } from "../../connect/main.ts";
 import { runAndReport } from "../../lib/command.ts";
 import { flushOutput } from "../../lib/terminal.ts";
-import { main } from "./main.ts";
 
 const args = process.argv.slice(2);
 const exitCode = await runAndReport(args, () => main(args));

@@ -1,9 +1,10 @@
 /**
  * The standalone entry point of `doctor`, for a container beside a node in its CVM. Users' commands depend on its path.
  */
+
+import { main } from "../../doctor/main.ts";
 import { runAndReport, UsageError } from "../../lib/command.ts";
 import { flushOutput } from "../../lib/terminal.ts";
-import { main } from "./main.ts";
 
 const args = process.argv.slice(2);
 const exitCode = await runAndReport(args, () => {

@@ -16,9 +16,9 @@ import { printError, printLine } from "../../lib/terminal.ts";
 import { pollUntil } from "../../lib/wait.ts";
 import { readContractFile } from "../../local/chain/contractFile.ts";
 import { hasStarted, whyNotServing } from "../../local/node.ts";
+import { advanceClockForJobs } from "../../local/start/clock.ts";
+import { formatReadyMessage } from "../../local/start/readyMessage.ts";
 import { optional } from "../../optionalSystems.ts";
-import { advanceClockForJobs } from "./clock.ts";
-import { formatReadyMessage } from "./readyMessage.ts";
 
 const responseTimeoutMs = 30_000;
 const pollMs = 500;

@@ -4,8 +4,8 @@
  * Its argument is the folder that holds each node's `LOG_DIR`. Exit codes: 0 stopped, 1 failed, 2 misconfigured.
  */
 import { printError, printLine } from "../../lib/terminal.ts";
-import { createNarrator } from "./narrator.ts";
-import { createNodeEventReader } from "./nodeEvents.ts";
+import { createNarrator } from "../../local/start/narrator.ts";
+import { createNodeEventReader } from "../../local/start/nodeEvents.ts";
 
 const pollMs = 100;
 const misconfiguredExitCode = 2;

@@ -12,7 +12,7 @@ import { defaultDataDir } from "../../lib/arguments.ts";
 import { describeError } from "../../lib/failure.ts";
 import { stopRequested } from "../../lib/stopRequested.ts";
 import { printError, printLine } from "../../lib/terminal.ts";
-import { openCluster } from "../../operations/deployments/open.ts";
+import { openCluster } from "../../optional/deployments/open.ts";
 import { handleRequest, protocolId } from "./protocol.ts";
 
 const [url = "", port = "5000"] = process.argv.slice(2);

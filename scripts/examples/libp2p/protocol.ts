@@ -4,10 +4,10 @@
  */
 import { hash } from "node:crypto";
 import { z } from "zod";
-import { deriveDeploymentName } from "../../../node/src/services/deployments/views.ts";
+import { deriveDeploymentName } from "../../../node/src/optional/deployments/views.ts";
 import { describeError } from "../../lib/failure.ts";
 import { readJson } from "../../lib/readJson.ts";
-import type { Cluster } from "../../operations/deployments/open.ts";
+import type { Cluster } from "../../optional/deployments/open.ts";
 
 export const protocolId = "/canteen/deployment/1.0.0";
 

@@ -8,9 +8,9 @@
 
 import { loadOrCreateKey } from "../../lib/key.ts";
 import { printError, printLine } from "../../lib/terminal.ts";
-import { createContentClient } from "../../operations/worker/content.ts";
-import { openMarket } from "../../operations/worker/market.ts";
-import { runWorker } from "../../operations/worker/worker.ts";
+import { createContentClient } from "../../optional/jobs/worker/content.ts";
+import { openMarket } from "../../optional/jobs/worker/market.ts";
+import { runWorker } from "../../optional/jobs/worker/worker.ts";
 import { natsProgram } from "./program.ts";
 
 const [member = "", namedServer, keyFile = "worker.key"] = process.argv.slice(2);

@@ -5,8 +5,8 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { z } from "zod";
-import { resultPaths } from "../../../node/src/services/jobs/resultNames.ts";
-import type { Program } from "../../operations/worker/program.ts";
+import { resultPaths } from "../../../node/src/optional/jobs/resultNames.ts";
+import type { Program } from "../../optional/jobs/worker/program.ts";
 import { request } from "./exchange.ts";
 import { remoteProgram } from "./remoteProgram.ts";
 

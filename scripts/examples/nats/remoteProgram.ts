@@ -1,6 +1,6 @@
 /** Wraps a job that another process runs, and that can neither be paused nor report progress. */
 import { describeError } from "../../lib/failure.ts";
-import type { Program, ProgramExit, Task } from "../../operations/worker/program.ts";
+import type { Program, ProgramExit, Task } from "../../optional/jobs/worker/program.ts";
 
 /** NATS does not report when a worker dies, so a job fails if there is no result within this time. */
 const resultMsMax = 3_600_000;

@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import { anyKey } from "../../clusterAccess/tls.ts";
-import { callOnce } from "../../operations/store/etcd.ts";
+import { callOnce } from "../../store/etcd.ts";
 import type { HttpRequest } from "./subject.ts";
 
 /** The gateway encodes 64-bit numbers as JSON strings. */

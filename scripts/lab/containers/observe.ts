@@ -11,7 +11,12 @@ import { docker } from "../../clusterAccess/docker/docker.ts";
 import { fetchBlockNumber } from "../../local/chain/blocks.ts";
 import { clonedLabel } from "../../local/control/faults.ts";
 import type { FaultLabel } from "../../local/control/messages.ts";
-import { noAgentLabel, type Observation, type ObservedNode, observeNode } from "../observation.ts";
+import {
+  noAgentLabel,
+  type Observation,
+  type ObservedNode,
+  observeNode,
+} from "../../local/observation.ts";
 
 /** @param listFaultLabels returns the labels of any further faults on a node */
 export async function observe(

@@ -4,8 +4,8 @@ import { nodeName } from "../../clusterAccess/addresses.ts";
 import { ChangeError } from "../../lib/failure.ts";
 import { pollUntil } from "../../lib/wait.ts";
 import type { RpcBehaviour } from "../../local/control/messages.ts";
+import { findLeader, isImpaired, nodesInState, type Observation } from "../../local/observation.ts";
 import { type ChainFaults, type FaultInjector, whilePaused } from "../faultInjector.ts";
-import { findLeader, isImpaired, nodesInState, type Observation } from "../observation.ts";
 import type { FaultAction, NodeFault, Partition } from "./action.ts";
 import {
   expectAfterCuts,

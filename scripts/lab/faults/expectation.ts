@@ -9,7 +9,7 @@ import {
   type Observation,
   type ObservedNode,
   servingNodes,
-} from "../observation.ts";
+} from "../../local/observation.ts";
 import type { NodeFault } from "./action.ts";
 import type { ExpectedState } from "./reaction.ts";
 

@@ -1,6 +1,11 @@
 /** Checks whether a cluster has reached the expected state after a fault. */
 import { nodeName } from "../../clusterAccess/addresses.ts";
-import { findLeader, isImpaired, type Observation, type ObservedNode } from "../observation.ts";
+import {
+  findLeader,
+  isImpaired,
+  type Observation,
+  type ObservedNode,
+} from "../../local/observation.ts";
 
 /** The state that a cluster should reach. */
 export type ExpectedState = {

@@ -3,7 +3,7 @@
  * slow response or an election in progress must not be mistaken for a missing member or leader.
  */
 import { setTimeout as delay } from "node:timers/promises";
-import { findLeader, isImpaired, type Observation } from "../observation.ts";
+import { findLeader, isImpaired, type Observation } from "../../local/observation.ts";
 
 export type RetryOptions = { readonly attemptsMax: number; readonly pauseMs: number };
 

@@ -3,7 +3,7 @@ import { printable } from "../../../node/src/runtime/lib/printable.ts";
 import { nodeName } from "../../clusterAccess/addresses.ts";
 import { columns } from "../../lib/columns.ts";
 import type { Identity } from "../../local/members/identities.ts";
-import type { Observation, ObservedNode } from "../observation.ts";
+import type { Observation, ObservedNode } from "../../local/observation.ts";
 
 /** Maximum length of a node's problem in the table. */
 const troubleLengthMax = 70;

@@ -3,7 +3,7 @@ import { InvalidArgumentError } from "commander";
 import { nodeName } from "../../clusterAccess/addresses.ts";
 import { nodeNumberMax } from "../../clusterAccess/ports.ts";
 import { ChangeError } from "../../lib/failure.ts";
-import { findLeader, type Observation } from "../observation.ts";
+import { findLeader, type Observation } from "../../local/observation.ts";
 import type { Target } from "./action.ts";
 
 /** @throws InvalidArgumentError */

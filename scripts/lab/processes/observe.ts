@@ -10,9 +10,14 @@ import { ChangeError } from "../../lib/failure.ts";
 import { isRunning } from "../../lib/identity.ts";
 import { isStopped } from "../../lib/stopped.ts";
 import type { NodeFaultLabel } from "../../local/control/messages.ts";
+import {
+  noAgentLabel,
+  type Observation,
+  type ObservedNode,
+  observeNode,
+} from "../../local/observation.ts";
 import type { FaultInjector } from "../faultInjector.ts";
 import { findContracts } from "../findContracts.ts";
-import { noAgentLabel, type Observation, type ObservedNode, observeNode } from "../observation.ts";
 
 export type Observer = Pick<FaultInjector, "observe" | "contracts">;
 

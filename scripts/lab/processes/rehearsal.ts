@@ -4,6 +4,7 @@ import { nodeName } from "../../clusterAccess/addresses.ts";
 import { isStopped } from "../../lib/stopped.ts";
 import { createBlockControls, fetchBlockNumber, handOver } from "../../local/chain/blocks.ts";
 import type { FaultRequest } from "../../local/control/messages.ts";
+import { type Observation, observeNode } from "../../local/observation.ts";
 import { blockTimeSeconds } from "../../local/rehearsal/chain.ts";
 import { noCvmError } from "../../local/rehearsal/faults.ts";
 import {
@@ -16,7 +17,6 @@ import {
 } from "../../local/rehearsal/running.ts";
 import type { FaultInjector } from "../faultInjector.ts";
 import { findContracts } from "../findContracts.ts";
-import { type Observation, observeNode } from "../observation.ts";
 import { localDisks } from "./processes.ts";
 
 export async function openRehearsal(

@@ -8,12 +8,12 @@ import { type DirectoryLock, lockDirectory } from "../../../node/src/storage/loc
 import { findContract } from "../../clusterAccess/find.ts";
 import type { Layout } from "../../clusterAccess/layout.ts";
 import { formatCommand } from "../../clusterAccess/runningCluster.ts";
+import { sendSteps } from "../../deploy/transactions/sendSteps.ts";
+import { isUnlocked, openSigner } from "../../deploy/transactions/signer.ts";
+import type { Address } from "../../deploymentState/deployment.ts";
 import { printError } from "../../lib/terminal.ts";
 import { createViemActions } from "../../lib/viem.ts";
-import type { Address } from "../../operations/deploy/deployment.ts";
-import { sendSteps } from "../../operations/deploy/sendSteps.ts";
-import { isUnlocked, openSigner } from "../../operations/deploy/signer.ts";
-import { planRoleChange, readRoles } from "../../operations/deploy/workloadRoles.ts";
+import { planRoleChange, readRoles } from "../../owner/workloadRoles.ts";
 
 const callTimeoutMs = 30_000;
 const lockRetryMs = 100;

@@ -3,23 +3,19 @@ import { existsSync } from "node:fs";
 import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
+import { requireBackup } from "../../backup/backupFile.ts";
+import { withSource } from "../../backup/openSource.ts";
+import { planRecovery, type RecoveryPlan, toRecoveryRequest } from "../../backup/planRecovery.ts";
+import type { RestoreResult } from "../../backup/restore.ts";
+import { restoreDeclared } from "../../backup/restoreDeclared.ts";
+import { formatCounts, type RestoreSource } from "../../backup/source.ts";
 import { nodeName, nodeUrl } from "../../clusterAccess/addresses.ts";
 import { nodeNumbers } from "../../clusterAccess/record.ts";
 import { anyKey } from "../../clusterAccess/tls.ts";
 import { membershipReader } from "../../contracts/membership.ts";
 import { StartError } from "../../lib/failure.ts";
 import { createViemActions } from "../../lib/viem.ts";
-import { requireBackup } from "../../operations/backup/backupFile.ts";
-import { withSource } from "../../operations/backup/openSource.ts";
-import type { RestoreResult } from "../../operations/backup/restore.ts";
-import { formatCounts, type RestoreSource } from "../../operations/backup/source.ts";
-import {
-  planRecovery,
-  type RecoveryPlan,
-  toRecoveryRequest,
-} from "../../operations/recovery/planRecovery.ts";
-import { restoreDeclared } from "../../operations/recovery/restoreDeclared.ts";
-import { openEtcd } from "../../operations/store/etcd.ts";
+import { openEtcd } from "../../store/etcd.ts";
 import { setUp } from "../chain/setup.ts";
 import type { RecoverySteps } from "../clusterType.ts";
 import type { Context } from "../context.ts";

@@ -8,11 +8,11 @@ import { developmentAppAbi, developmentAppBytecode } from "../../contracts/devel
 import { developmentKmsAbi } from "../../contracts/developmentKms.ts";
 import { type Creation, encodeCreation, factory } from "../../contracts/factory.ts";
 import { type Call, openOutbox } from "../../contracts/outbox.ts";
+import { hasCode } from "../../deploy/transactions/sendSteps.ts";
 import { UsageError } from "../../lib/command.ts";
 import { printError } from "../../lib/terminal.ts";
 import { createViemActions } from "../../lib/viem.ts";
-import { hasCode } from "../../operations/deploy/sendSteps.ts";
-import { computeComposeHash } from "../../operations/release/composeHash.ts";
+import { computeComposeHash } from "../../release/composeHash.ts";
 import { type AppAgent, buildAppCompose, startAppAgent } from "../app/agent.ts";
 import { inTurn } from "../app/grantRoles.ts";
 import { type Boot, findKmsRefusal, readRootEpoch } from "./kms.ts";

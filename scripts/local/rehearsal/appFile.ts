@@ -4,7 +4,7 @@ import { z } from "zod";
 import { readText, splitLines } from "../../../node/src/lib/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
-import { findFieldProblems } from "../../operations/release/composeFields.ts";
+import { findFieldProblems } from "../../release/composeFields.ts";
 import { findForeignUrl, splitOption } from "./foreignUrls.ts";
 import type { RunningRehearsal } from "./running.ts";
 

@@ -2,7 +2,7 @@
 import * as Mnemonic from "ox/Mnemonic";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { getChainPort, host } from "../../clusterAccess/ports.ts";
-import { startChain } from "../../operations/deploy/rehearse.ts";
+import { startChain } from "../../deploy/rehearse.ts";
 import { startRpcProxy } from "../network/rpcProxy.ts";
 
 export type RehearsalChain = {

@@ -5,9 +5,9 @@ import { createFakeImage } from "../../../simulator/src/measurement/osImage.ts";
 import { deriveDevice } from "../../../simulator/src/pki/device.ts";
 import { developmentKmsAbi } from "../../contracts/developmentKms.ts";
 import { developmentCaKey } from "../../contracts/kms.ts";
+import { kmsReader } from "../../deploymentState/kms.ts";
 import { createViemActions } from "../../lib/viem.ts";
-import { kmsReader } from "../../operations/deploy/kms.ts";
-import { computeComposeHash, parseAppCompose } from "../../operations/release/composeHash.ts";
+import { computeComposeHash, parseAppCompose } from "../../release/composeHash.ts";
 
 const rpcTimeoutMs = 30_000;
 

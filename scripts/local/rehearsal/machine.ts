@@ -9,7 +9,7 @@ import { simulatedVariables } from "../../../node/src/config/measuredVariables.t
 import { createGuestAgent } from "../../../node/src/tee/own/agent.ts";
 import { attestationRoot, guestSocket } from "../../clusterAccess/layout.ts";
 import { getNodePorts, host } from "../../clusterAccess/ports.ts";
-import { fetchMemberState } from "../../operations/provision/memberState.ts";
+import { fetchMemberState } from "../../deploy/cvms/memberState.ts";
 import { areAgentsListening } from "../agents.ts";
 import { checkHealth } from "../node.ts";
 import type { Container } from "./container.ts";

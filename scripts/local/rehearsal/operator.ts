@@ -5,7 +5,7 @@ import { z } from "zod";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { host } from "../../clusterAccess/ports.ts";
 import { describeError } from "../../lib/failure.ts";
-import { callOnce } from "../../operations/store/etcd.ts";
+import { callOnce } from "../../store/etcd.ts";
 import type { Processes } from "./processes.ts";
 
 export type OperatorOptions = {

@@ -3,8 +3,8 @@
 import { isLoopback } from "../../../node/src/config/rpcUrls.ts";
 import { hashPassword } from "../../../node/src/http/etcd/passwords.ts";
 import { host, nodeCountMax } from "../../clusterAccess/ports.ts";
+import type { RehearsalOptions } from "../../deploy/options.ts";
 import { UsageError } from "../../lib/command.ts";
-import type { RehearsalOptions } from "../../operations/deploy/options.ts";
 import { getDeviceId, osImageHash } from "./kms.ts";
 
 export const unusableValues = [

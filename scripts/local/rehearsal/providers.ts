@@ -19,8 +19,8 @@ import {
   nodeCountMax,
 } from "../../clusterAccess/ports.ts";
 import { deployDevelopmentKms } from "../../contracts/kms.ts";
+import type { Address, Bytes32 } from "../../deploymentState/deployment.ts";
 import { createViemActions } from "../../lib/viem.ts";
-import type { Address, Bytes32 } from "../../operations/deploy/deployment.ts";
 import { startProviderSet } from "../network/providerSet.ts";
 import { findPrograms } from "../programs.ts";
 import { type Bucket, startBucket } from "./bucket.ts";

@@ -6,17 +6,17 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { verifyEnvEncryptPublicKeyLegacy } from "@phala/dstack-sdk/verify-env-encrypt-public-key";
+import { nameCvm, toLowerHex } from "../../deploy/cvms/provider.ts";
+import type { ProvisionOptions } from "../../deploy/options.ts";
+import { parseIfJson } from "../../deploy/report/exchanges.ts";
+import { type Exchange, type RecordedPlan, readDeployRun } from "../../deploy/report/format.ts";
+import type { Recorder } from "../../deploy/report/recorder.ts";
+import { explainOffer } from "../../deploy/report/writeReport.ts";
+import type { Bytes32 } from "../../deploymentState/deployment.ts";
+import { rootKeyToAddress } from "../../deploymentState/kms.ts";
 import { UsageError } from "../../lib/command.ts";
-import type { Bytes32 } from "../../operations/deploy/deployment.ts";
-import { rootKeyToAddress } from "../../operations/deploy/kms.ts";
-import type { ProvisionOptions } from "../../operations/deploy/options.ts";
-import { nameCvm, toLowerHex } from "../../operations/provision/provider.ts";
-import { computeComposeHash } from "../../operations/release/composeHash.ts";
-import { toProviderFile } from "../../operations/release/providerFile.ts";
-import { parseIfJson } from "../../operations/report/exchanges.ts";
-import { type Exchange, type RecordedPlan, readDeployRun } from "../../operations/report/format.ts";
-import type { Recorder } from "../../operations/report/recorder.ts";
-import { explainOffer } from "../../operations/report/writeReport.ts";
+import { computeComposeHash } from "../../release/composeHash.ts";
+import { toProviderFile } from "../../release/providerFile.ts";
 import { signEnvironmentKey } from "./environmentKey.ts";
 
 export type Replay = {

@@ -2,9 +2,9 @@
 import { z } from "zod";
 import { createRpcEndpoint, type Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { readTextIfExists } from "../../../node/src/lib/textFile.ts";
+import type { Address } from "../../deploymentState/deployment.ts";
 import { UsageError } from "../../lib/command.ts";
 import { ChangeError } from "../../lib/failure.ts";
-import type { Address } from "../../operations/deploy/deployment.ts";
 import { faultSchema } from "../control/messages.ts";
 
 const hex = z.templateLiteral(["0x", z.string()]);
@@ -88,7 +88,7 @@ export function openChain({ rpc }: Pick<RunningRehearsal, "rpc">): Endpoint {
 
 export async function fetchCluster(rehearsal: RunningRehearsal): Promise<RehearsedCluster> {
   // Loaded only now, because `status` and `app` import this file outside a rehearsal too.
-  const { readDeployment } = await import("../../operations/deploy/deployment.ts");
+  const { readDeployment } = await import("../../deploymentState/deployment.ts");
   const deployment = await readDeployment(rehearsal.dir);
   if (deployment?.contract == null)
     throw new Error(`${rehearsal.dir} has lost its deployment: start a new rehearsal`);

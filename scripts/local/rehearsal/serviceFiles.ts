@@ -6,10 +6,10 @@ import { mkdtemp, realpath, symlink } from "node:fs/promises";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { printError } from "../../lib/terminal.ts";
-import { copyCore } from "../../operations/release/copyCore.ts";
-import { findServiceProject, imageFolder, serviceFile } from "../../operations/release/project.ts";
-import { isCoreVersion, type Release, readReleases } from "../../operations/release/records.ts";
-import { createServiceFolder } from "../../operations/release/serviceFolder.ts";
+import { copyCore } from "../../release/copyCore.ts";
+import { findServiceProject, imageFolder, serviceFile } from "../../release/project.ts";
+import { isCoreVersion, type Release, readReleases } from "../../release/records.ts";
+import { createServiceFolder } from "../../release/serviceFolder.ts";
 
 /** @returns the arguments with which Node.js runs this image's node; null if the image has no service */
 export type FindNodeArguments = (image: string) => Promise<readonly string[] | null>;

@@ -1,5 +1,5 @@
 /** The OS images that the simulated providers offer, and that the simulated KMS allows. */
-import { productionImages } from "../../operations/release/osImages.ts";
+import { productionImages } from "../../release/osImages.ts";
 import { productionAgentArgs } from "../agents.ts";
 
 export const simulatedImages = [

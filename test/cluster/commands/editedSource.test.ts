@@ -47,8 +47,8 @@ test("an edit takes effect in the next command, and in the next node that starts
   expect(built.stderr).toBe("ran dist/clone/program.js\n");
   expect(readLog()).toContain("ran dist/node/src/runNode.js");
 
-  mark("scripts/commands/status.ts");
-  expect((await run("status")).stderr).toBe("ran scripts/commands/status.ts\n");
+  mark("scripts/lab/status.ts");
+  expect((await run("status")).stderr).toBe("ran scripts/lab/status.ts\n");
   mark("node/src/runNode.ts");
   await run("fault", "restart", "1");
   expect(readLog()).toContain("ran node/src/runNode.ts");

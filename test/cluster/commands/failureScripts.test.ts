@@ -5,16 +5,16 @@ import { delimiter, join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { findBasePort } from "../../../scripts/clusterAccess/ports.ts";
 import {
-  callScript,
-  runScript,
-  startArgs,
-  waitForOutput,
-} from "../../scripts/commands/start/command.ts";
-import {
   failureScripts,
   launchFailureScript,
   runFailureScript,
 } from "../../scripts/failures/run.ts";
+import {
+  callScript,
+  runScript,
+  startArgs,
+  waitForOutput,
+} from "../../scripts/local/start/command.ts";
 import { sharedFolder, temporaryFolder } from "../../support/folders.ts";
 
 const dataDir = join(sharedFolder(), "data");

@@ -5,8 +5,8 @@ import { expect, test } from "vitest";
 import { createLayout } from "../../../scripts/clusterAccess/layout.ts";
 import { findBasePort } from "../../../scripts/clusterAccess/ports.ts";
 import { readRecord } from "../../../scripts/clusterAccess/record.ts";
-import { findLeader, startFaultCluster } from "../../scripts/commands/fault/faultCluster.ts";
-import { callScript, increment } from "../../scripts/commands/start/command.ts";
+import { findLeader, startFaultCluster } from "../../scripts/lab/faults/faultCluster.ts";
+import { callScript, increment } from "../../scripts/local/start/command.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 
 const basePort = await findBasePort(3);

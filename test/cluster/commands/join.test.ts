@@ -16,7 +16,7 @@ import {
   startArgs,
   stillRunning,
   waitForOutput,
-} from "../../scripts/commands/start/command.ts";
+} from "../../scripts/local/start/command.ts";
 
 /** A node can leave once the others' logs have a later entry. Without writes, this is the next mark. */
 const fastCheckpoints = { CHECKPOINT_MS: "200" };

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { increment, reserveLocation, startArgs } from "../../scripts/commands/start/command.ts";
+import { increment, reserveLocation, startArgs } from "../../scripts/local/start/command.ts";
 import { runCliJson } from "../../support/commandLine.ts";
 
 const run = (...args: readonly string[]) => runCliJson<Record<string, unknown>>(args);

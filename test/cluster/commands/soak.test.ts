@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { type Sample, seriesNames } from "../../../scripts/lab/soak/series.ts";
 import { pollUntil } from "../../../scripts/lib/wait.ts";
-import { launchScript } from "../../scripts/commands/start/command.ts";
+import { launchScript } from "../../scripts/local/start/command.ts";
 
 const timeoutMs = 300_000;
 const out = mkdtempSync(join(tmpdir(), "dstack-soak-"));

@@ -15,7 +15,7 @@ import {
   startArgs,
   stillRunning,
   waitForOutput,
-} from "../../scripts/commands/start/command.ts";
+} from "../../scripts/local/start/command.ts";
 import { patienceMs } from "../../support/patience.ts";
 
 test("a cluster runs until Ctrl-C, and keeps its counter at the next start", async () => {

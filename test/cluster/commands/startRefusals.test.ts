@@ -12,7 +12,7 @@ import {
   reserveLocation,
   runScript,
   startArgs,
-} from "../../scripts/commands/start/command.ts";
+} from "../../scripts/local/start/command.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 
 /** A place with the record of a stopped cluster of three: a fourth node had joined, and the second had left. */

@@ -14,8 +14,8 @@ import {
   hashKey,
   readPeerCertificate,
 } from "../../../scripts/clusterAccess/tls.ts";
-import { writeSecrets } from "../../../scripts/operations/connect/secrets.ts";
-import { recordPlaceholderRelease } from "../../../scripts/operations/deploy/rehearse.ts";
+import { writeSecrets } from "../../../scripts/connect/secrets.ts";
+import { recordPlaceholderRelease } from "../../../scripts/deploy/rehearse.ts";
 import { type Anvil, startAnvil } from "../../support/anvil.ts";
 import { withoutWarnings } from "../../support/commandLine.ts";
 import { sharedFolder } from "../../support/folders.ts";

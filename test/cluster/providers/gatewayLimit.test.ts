@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { connect, type TLSSocket } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
-import type { Diagnosis } from "../../../scripts/operations/doctor/diagnosis.ts";
+import type { Diagnosis } from "../../../scripts/diagnoses/diagnosis.ts";
 import { tryCli } from "../../support/commandLine.ts";
 import { createOperator } from "./operator.ts";
 

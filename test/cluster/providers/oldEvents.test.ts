@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { createViemActions, waitForReceipt } from "../../../scripts/lib/viem.ts";
-import { planRoleChange } from "../../../scripts/operations/deploy/workloadRoles.ts";
+import { planRoleChange } from "../../../scripts/owner/workloadRoles.ts";
 import { expectExit } from "../../support/expectExit.ts";
 import { blocksOutOfReach, startFreeProvider } from "../../support/freeProvider.ts";
 import { tryInProcess } from "../../support/inProcess.ts";

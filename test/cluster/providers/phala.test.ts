@@ -2,7 +2,7 @@
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { productionImages } from "../../../scripts/operations/release/osImages.ts";
+import { productionImages } from "../../../scripts/release/osImages.ts";
 import { tryCli } from "../../support/commandLine.ts";
 import { createOperator } from "./operator.ts";
 

@@ -2,10 +2,10 @@
 import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { expect, test } from "vitest";
+import { readSecret } from "../../../scripts/deploy/cvms/defaults.ts";
+import { fileNames, readDeployment } from "../../../scripts/deploymentState/deployment.ts";
 import { createViemActions } from "../../../scripts/lib/viem.ts";
 import { startAppAgent } from "../../../scripts/local/app/agent.ts";
-import { fileNames, readDeployment } from "../../../scripts/operations/deploy/deployment.ts";
-import { readSecret } from "../../../scripts/operations/provision/defaults.ts";
 import { expectExit } from "../../support/expectExit.ts";
 import { runInProcess } from "../../support/inProcess.ts";
 import { freePort } from "../../support/processes.ts";

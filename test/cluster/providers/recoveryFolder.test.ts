@@ -3,7 +3,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { generateIdentity } from "age-encryption";
 import { expect, test, vi } from "vitest";
-import { fileNames, readDeployment } from "../../../scripts/operations/deploy/deployment.ts";
+import { fileNames, readDeployment } from "../../../scripts/deploymentState/deployment.ts";
 import { expectExit } from "../../support/expectExit.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { tryInProcess } from "../../support/inProcess.ts";

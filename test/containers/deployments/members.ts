@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { expect } from "vitest";
-import type { toDeploymentView } from "../../../node/src/services/deployments/views.ts";
+import type { toDeploymentView } from "../../../node/src/optional/deployments/views.ts";
 import { buildReservationMs, findBasePort } from "../../../scripts/clusterAccess/ports.ts";
 import type { Cluster } from "../../../scripts/local/clusterType.ts";
 import { startCluster } from "../../../scripts/local/launch.ts";

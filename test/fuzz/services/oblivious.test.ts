@@ -16,7 +16,7 @@ import {
 } from "../../../node/src/sealed/encapsulation.ts";
 import { generateKeyPair } from "../../../node/src/sealed/hpke.ts";
 import { createRecipient } from "../../../node/src/sealed/recipient.ts";
-import { startMembers } from "../../node/services/privacy/members.ts";
+import { startMembers } from "../../node/optional/privacy/members.ts";
 import { byteMutations, mutateBytes } from "../support/mutations.ts";
 import { runs } from "../support/runs.ts";
 

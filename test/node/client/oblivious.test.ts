@@ -4,7 +4,7 @@ import { type ClientOptions, createClient, UnansweredError } from "../../../node
 import type { counter } from "../../../node/src/services/counter/index.ts";
 import type { flags } from "../../../node/src/services/flags/index.ts";
 import { holdTimeouts } from "../../support/timeouts.ts";
-import { type Member, startMembers } from "../services/privacy/members.ts";
+import { type Member, startMembers } from "../optional/privacy/members.ts";
 import { problem, unreachable } from "./members.ts";
 
 type SentRequest = { readonly to: string; readonly path: string; readonly all: string };

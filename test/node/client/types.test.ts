@@ -2,8 +2,8 @@
 import { expectTypeOf, test } from "vitest";
 import { createClient } from "../../../node/client/index.ts";
 import { service, table, z } from "../../../node/src/framework/service.ts";
+import type { deployments } from "../../../node/src/optional/deployments/index.ts";
 import type { counter } from "../../../node/src/services/counter/index.ts";
-import type { deployments } from "../../../node/src/services/deployments/index.ts";
 import type { flags } from "../../../node/src/services/flags/index.ts";
 
 const lots = service("lots", { lots: table(z.object({ best: z.number() })) })

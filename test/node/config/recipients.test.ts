@@ -2,7 +2,7 @@ import { generateIdentity, identityToRecipient } from "age-encryption";
 import { expect, test } from "vitest";
 import { schema } from "../../../node/src/config/schema.ts";
 import { createEncrypter } from "../../../node/src/runtime/backup/encrypt.ts";
-import { collectValues } from "../../../scripts/commands/shared/clusterValues.ts";
+import { collectValues } from "../../../scripts/release/clusterValues.ts";
 
 const createRecipient = async () => identityToRecipient(await generateIdentity());
 

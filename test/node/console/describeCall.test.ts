@@ -2,15 +2,15 @@
 import * as Abi from "ox/Abi";
 import * as AbiFunction from "ox/AbiFunction";
 import { expect, test } from "vitest";
-import { deploymentBookAbi } from "../../../node/src/chain/abi/deploymentBook.abi.ts";
+import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
+import { legacyMembershipAbi } from "../../../scripts/contracts/legacyMembershipAbi.ts";
+import { deploymentBookAbi } from "../../../scripts/optional/contracts/deploymentBook.abi.ts";
 import {
   clusterGovernorAbi,
   clusterParamsAbi,
   clusterStakingAbi,
-} from "../../../node/src/chain/abi/governance.abi.ts";
-import { jobBookAbi } from "../../../node/src/chain/abi/jobBook.abi.ts";
-import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
-import { legacyMembershipAbi } from "../../../scripts/contracts/legacyMembershipAbi.ts";
+} from "../../../scripts/optional/contracts/governance.abi.ts";
+import { jobBookAbi } from "../../../scripts/optional/contracts/jobBook.abi.ts";
 
 type Call = { readonly to: string; readonly value: string; readonly data: string };
 // The console is type-checked separately, with the browser's types.

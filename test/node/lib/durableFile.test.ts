@@ -50,9 +50,9 @@ test("no other code renames, links or syncs files, except for these reasons", ()
     "scripts/local/chain/chainState.ts": "moves a damaged file aside",
     "scripts/local/programCopies/copyProgram.ts": "moves a folder, and checks it before each use",
     "scripts/local/recovery/machines.ts": "moves folders aside",
-    "scripts/operations/release/oci.ts": "links a file that another program wrote",
-    "scripts/operations/release/serviceImage.ts": "moves folders in an image that is being built",
-    "scripts/operations/worker/attempt.ts": "gives an input a second name",
+    "scripts/optional/jobs/worker/attempt.ts": "gives an input a second name",
+    "scripts/release/oci.ts": "links a file that another program wrote",
+    "scripts/release/serviceImage.ts": "moves folders in an image that is being built",
   };
   const imported = /\b(?:rename|link|fsync|fdatasync)(?:Sync)?\b[\w\s,]*\} from "node:fs/;
   const called = /flush: true|\bopen\(.*\.(?:data)?sync\(\)|\bfs\.(?:promises\.)?rename/s;

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { vendorPackages } from "../../../scripts/build/vendor.ts";
-import { stripPrograms } from "../../../scripts/operations/release/strip.ts";
+import { stripPrograms } from "../../../scripts/release/strip.ts";
 
 /** It is outside the project, so no package can be resolved from it. */
 const build = mkdtempSync(join(tmpdir(), "dstack-cluster-"));

@@ -4,8 +4,8 @@ import { DoNotRetryError } from "../../../node/client/errors.ts";
 import { openClient, transferBytes } from "../../../scripts/clusterAccess/client.ts";
 import { fetchDomain } from "../../../scripts/clusterAccess/identify.ts";
 import { openMembers } from "../../../scripts/clusterAccess/members.ts";
-import { main as runDeployment } from "../../../scripts/commands/deployment/main.ts";
 import { describeError } from "../../../scripts/lib/failure.ts";
+import { main as runDeployment } from "../../../scripts/optional/deployments/main.ts";
 import { serveHttp } from "../../support/servers.ts";
 
 const [contract, otherContract] = [`0x${"11".repeat(20)}`, `0x${"22".repeat(20)}`];

@@ -12,9 +12,9 @@ import {
 import { createLayout } from "../../../scripts/clusterAccess/layout.ts";
 import { getChainPort } from "../../../scripts/clusterAccess/ports.ts";
 import { writeRecord } from "../../../scripts/clusterAccess/record.ts";
-import { main as store } from "../../../scripts/commands/store/main.ts";
 import { UsageError } from "../../../scripts/lib/command.ts";
 import { identifyProcess } from "../../../scripts/lib/identity.ts";
+import { main as store } from "../../../scripts/store/main.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { listenLocally, serveHttp } from "../../support/servers.ts";
 

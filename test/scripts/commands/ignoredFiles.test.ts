@@ -19,7 +19,7 @@ const shared = [
   "deployment/deployment.json",
 ];
 
-test.each([".gitignore", "scripts/commands/new/template/gitignore"])(
+test.each([".gitignore", "scripts/new/template/gitignore"])(
   "%s leaves out the guides' secrets, but not the files that they say to commit",
   (file) => {
     const folder = temporaryFolder();

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { generateIdentity } from "age-encryption";
 import { expect, test } from "vitest";
 import { loadOrCreateKey } from "../../../scripts/lib/key.ts";
-import { parseComposeYaml } from "../../../scripts/operations/release/composeYaml.ts";
-import { readSaved } from "../../../scripts/operations/store/file.ts";
+import { parseComposeYaml } from "../../../scripts/release/composeYaml.ts";
+import { readSaved } from "../../../scripts/store/file.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { runCommand } from "../run.ts";
 

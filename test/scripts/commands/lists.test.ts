@@ -1,8 +1,8 @@
 /** Lists on the command line, and options that are given several times. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { parseAppOptions } from "../../../scripts/commands/app/cli.ts";
-import { parseConnectOptions } from "../../../scripts/commands/connect/cli.ts";
-import { parseDeployOptions } from "../../../scripts/commands/deploy/cli.ts";
+import { parseConnectOptions } from "../../../scripts/connect/cli.ts";
+import { parseDeployOptions } from "../../../scripts/deploy/cli.ts";
+import { parseAppOptions } from "../../../scripts/local/app/cli.ts";
 
 const [a, b] = ["https://a.example/x", "https://b.example/y"];
 

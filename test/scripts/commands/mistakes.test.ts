@@ -1,10 +1,10 @@
 /** Values that are recognisably mistyped are refused, and no error repeats a secret. */
 import { scryptSync } from "node:crypto";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { parseDeployOptions } from "../../../scripts/commands/deploy/cli.ts";
 import { commands } from "../../../scripts/commands/table.ts";
-import { chooseDeployment } from "../../../scripts/operations/deploy/chooseDeployment.ts";
-import { findMixUp } from "../../../scripts/operations/deploy/mixUps.ts";
+import { findMixUp } from "../../../scripts/deploy/checks/mixUps.ts";
+import { chooseDeployment } from "../../../scripts/deploy/chooseDeployment.ts";
+import { parseDeployOptions } from "../../../scripts/deploy/cli.ts";
 import { runCommand } from "../run.ts";
 
 const account = "0x70997970C51812dc3A010C7d01b50e0d17dc79C8";

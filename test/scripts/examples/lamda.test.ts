@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { description } from "../../../node/src/services/jobs/schema.ts";
+import { description } from "../../../node/src/optional/jobs/schema.ts";
 import { lamdaProgram } from "../../../scripts/examples/nats/lamda/program.ts";
 import { createUploads, type Uploads } from "../../../scripts/examples/nats/lamda/uploads.ts";
 import { temporaryFolder } from "../../support/folders.ts";

@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import { projectRoot } from "../../../scripts/lib/projectRoot.ts";
-import type { RunningScript } from "../commands/start/command.ts";
+import type { RunningScript } from "../local/start/command.ts";
 
 export const failureScripts = [
   "kill-leader",

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { toPlainText } from "../../../scripts/lib/programOutput.ts";
 import { humanStream, printLine } from "../../../scripts/lib/terminal.ts";
-import { formatLogs } from "../../../scripts/operations/deployments/followLogs.ts";
+import { formatLogs } from "../../../scripts/optional/deployments/followLogs.ts";
 
 function print(text: string): unknown {
   const write = vi.spyOn(humanStream(), "write").mockReturnValue(true);

@@ -10,7 +10,7 @@ import { unreachable } from "../../../node/src/chain/errors.ts";
 import { withRateLimitRetries } from "../../../scripts/lib/patientEndpoint.ts";
 import { sendOnce } from "../../../scripts/lib/sendOnce.ts";
 import { createViemActions } from "../../../scripts/lib/viem.ts";
-import { createAccount, fundOnDevelopmentChain } from "../../../scripts/operations/jobs/account.ts";
+import { createAccount, fundOnDevelopmentChain } from "../../../scripts/optional/jobs/account.ts";
 import { type Anvil, startAnvil } from "../../support/anvil.ts";
 
 let anvil: Anvil;

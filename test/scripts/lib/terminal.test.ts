@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 
 /** Exceptions: terminal.ts itself, tools that print only their own text, and an example that is shipped without terminal.ts. */
 const free =
-  /^(?:lib\/terminal|operations\/release\/(?:strip|loadedPackages|serviceImage)|operations\/deploy\/inspectServicesProgram|build\/.*|examples\/sqlite\/tickets)\.ts$/;
+  /^(?:lib\/terminal|release\/(?:strip|loadedPackages|serviceImage)|deploy\/checks\/inspectServicesProgram|build\/.*|examples\/sqlite\/tickets)\.ts$/;
 
 test("scripts print only through terminal.ts", () => {
   const writers = globSync("**/*.ts", { cwd: "scripts", exclude: ["**/node_modules"] })

@@ -3,9 +3,9 @@ import { encodeErrorResult, parseAbi } from "viem";
 import { expect, test } from "vitest";
 import { type Endpoint, RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
 import { unreachable } from "../../../node/src/chain/errors.ts";
+import { kmsReader } from "../../../scripts/deploymentState/kms.ts";
 import { createViemActions, waitForReceipt } from "../../../scripts/lib/viem.ts";
-import { kmsReader } from "../../../scripts/operations/deploy/kms.ts";
-import { hasVersion } from "../../../scripts/operations/jobs/book.ts";
+import { hasVersion } from "../../../scripts/optional/jobs/book.ts";
 
 const address = `0x${"a1".repeat(20)}` as const;
 const hash = `0x${"b2".repeat(32)}` as const;

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import type { Faults } from "../../../scripts/local/clusterType.ts";
 import { clonedLabel, createFaults } from "../../../scripts/local/control/faults.ts";
 import type { FaultInjection } from "../../../scripts/local/control/injectors.ts";
-import { nodeUrl } from "../commands/fault/observations.ts";
+import { nodeUrl } from "../lab/faults/observations.ts";
 
 type FakeCluster = Parameters<typeof createFaults>[0];
 type Fixture = {

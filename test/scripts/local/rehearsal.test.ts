@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseDeployOptions } from "../../../scripts/commands/deploy/cli.ts";
+import { parseDeployOptions } from "../../../scripts/deploy/cli.ts";
 import { createNodeContainer } from "../../../scripts/local/rehearsal/container.ts";
 import { findOptionWithoutMachines } from "../../../scripts/local/rehearsal/options.ts";
 

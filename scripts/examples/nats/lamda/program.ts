@@ -10,7 +10,7 @@ import { join } from "node:path";
 import * as Address from "ox/Address";
 import { z } from "zod";
 import { readJson } from "../../../lib/readJson.ts";
-import type { Program } from "../../../operations/worker/program.ts";
+import type { Program } from "../../../optional/jobs/worker/program.ts";
 import { exchange } from "../exchange.ts";
 import { remoteProgram } from "../remoteProgram.ts";
 import type { Uploads } from "./uploads.ts";

@@ -2,8 +2,11 @@
 import * as Hex from "ox/Hex";
 import type { Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { encodeCreation } from "../../../contracts/factory.ts";
-import { lamdaRegistryAbi, lamdaRegistryBytecode } from "../../../contracts/lamdaRegistry.ts";
 import { createViemActions } from "../../../lib/viem.ts";
+import {
+  lamdaRegistryAbi,
+  lamdaRegistryBytecode,
+} from "../../../optional/contracts/lamdaRegistry.ts";
 
 export type Gpu = { readonly gpuModel: string; readonly vramMb: number };
 

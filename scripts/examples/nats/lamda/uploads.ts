@@ -5,8 +5,8 @@
 import { Hono } from "hono";
 import { bearerAuth } from "hono/bearer-auth";
 import { bodyLimit } from "hono/body-limit";
-import { computeCid } from "../../../../node/src/services/content/cid.ts";
-import { outputMax } from "../../../operations/worker/output.ts";
+import { computeCid } from "../../../../node/src/services/cid.ts";
+import { outputMax } from "../../../optional/jobs/worker/output.ts";
 
 export type Uploads = {
   readonly app: Hono;

@@ -1,11 +1,11 @@
 /** Runs the outages on a new cluster of each size, and then on etcd. Only one system runs at a time. */
 import { join } from "node:path";
 import { findBasePort } from "../../../clusterAccess/ports.ts";
+import { rejectOnAbort } from "../../../lib/interruption.ts";
 import { printError } from "../../../lib/terminal.ts";
 import { startCluster } from "../../../local/launch.ts";
 import { generatedPasswordEnvironment } from "../../productionApp.ts";
 import { startEtcd } from "../etcd.ts";
-import { rejectOnAbort } from "../interruption.ts";
 import { measureOutages, type OutageResult } from "./measure.ts";
 import { describeResult, type OutageFigures } from "./report.ts";
 import { outages } from "./schedule.ts";

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { anyKey } from "../../../clusterAccess/tls.ts";
 import { printError } from "../../../lib/terminal.ts";
-import { callOnce } from "../../../operations/store/etcd.ts";
+import { callOnce } from "../../../store/etcd.ts";
 import { startDstackCluster } from "../dstackCluster.ts";
 import { startEtcd } from "../etcd.ts";
 import { awaitLeader, waitUntilQuiet } from "../scale/members.ts";

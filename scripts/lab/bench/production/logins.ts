@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import { anyKey } from "../../../clusterAccess/tls.ts";
-import { type Credentials, callOnce } from "../../../operations/store/etcd.ts";
+import { type Credentials, callOnce } from "../../../store/etcd.ts";
 
 export type KeyRanges = readonly { readonly key: string; readonly range_end: string }[];
 

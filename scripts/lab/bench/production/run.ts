@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { describeError, StartError } from "../../../lib/failure.ts";
 import { printError } from "../../../lib/terminal.ts";
 import { readProcessUsage } from "../../../lib/usage.ts";
-import type { VerifyOptions } from "../../../operations/verify/options.ts";
+import type { VerifyOptions } from "../../../verify/options.ts";
 import { startDstackCluster } from "../dstackCluster.ts";
 import { copyLogs, reportExits } from "../scale/clusters.ts";
 import { measureSidecars, type SidecarFigures } from "../sidecars/measure.ts";

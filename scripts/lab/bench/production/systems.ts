@@ -10,7 +10,7 @@ import type { Command } from "../../../lib/child.ts";
 import { compileCacheEnvironment } from "../../../lib/compileCache.ts";
 import { startAppAgent } from "../../../local/app/agent.ts";
 import { grantRoles } from "../../../local/app/grantRoles.ts";
-import type { Credentials } from "../../../operations/store/etcd.ts";
+import type { Credentials } from "../../../store/etcd.ts";
 import { startDstackCluster } from "../dstackCluster.ts";
 import { startEtcd } from "../etcd.ts";
 import { reportExits } from "../scale/clusters.ts";

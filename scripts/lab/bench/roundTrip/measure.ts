@@ -1,10 +1,10 @@
 /** Measures clusters whose members are far apart. Clients stay close to the leader. */
 import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { rejectOnAbort } from "../../../lib/interruption.ts";
 import { printError } from "../../../lib/terminal.ts";
 import { startDstackCluster } from "../dstackCluster.ts";
 import { startEtcd } from "../etcd.ts";
-import { rejectOnAbort } from "../interruption.ts";
 import type { RoundTripWorkload } from "../load/etcd/workloads.ts";
 import type { BenchSystem } from "../subject.ts";
 import { type Measurement, measureAlternately, warmUp } from "../throughput.ts";

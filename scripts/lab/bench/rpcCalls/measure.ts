@@ -7,12 +7,12 @@ import { createRpcEndpoint, type Endpoint } from "../../../../node/src/chain/end
 import { providerAccounts } from "../../../clusterAccess/addresses.ts";
 import { findBasePort } from "../../../clusterAccess/ports.ts";
 import { membershipReader } from "../../../contracts/membership.ts";
+import { rejectOnAbort } from "../../../lib/interruption.ts";
 import { printError } from "../../../lib/terminal.ts";
 import { pollUntil } from "../../../lib/wait.ts";
 import type { Cluster } from "../../../local/clusterType.ts";
 import { startCluster } from "../../../local/launch.ts";
 import { generatedPasswordEnvironment } from "../../productionApp.ts";
-import { rejectOnAbort } from "../interruption.ts";
 
 /** Calls a minute, at the provider that gets the most. */
 export type CallRates = { readonly members: number; readonly sidecar: number };

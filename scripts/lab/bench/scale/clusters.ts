@@ -3,11 +3,11 @@ import { copyFileSync, globSync, rmSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { describeError } from "../../../lib/failure.ts";
+import { rejectOnAbort } from "../../../lib/interruption.ts";
 import { printError } from "../../../lib/terminal.ts";
 import type { AdaptNode } from "../../../local/context.ts";
 import { startDstackCluster } from "../dstackCluster.ts";
 import { startEtcd } from "../etcd.ts";
-import { rejectOnAbort } from "../interruption.ts";
 import type { GrowableBenchSystem } from "../subject.ts";
 import type { Side } from "./report.ts";
 

@@ -1,8 +1,8 @@
 /** Measures one load on running systems, which take turns. */
 import { setMaxListeners } from "node:events";
 import { describeError } from "../../../lib/failure.ts";
+import { rejectOnAbort } from "../../../lib/interruption.ts";
 import { printError } from "../../../lib/terminal.ts";
-import { rejectOnAbort } from "../interruption.ts";
 import type { Client } from "../load/closedLoop.ts";
 import { countCalls, type Limits, type Tally } from "../load/rounds.ts";
 import { startCpuClock, type Timing } from "../production/measure.ts";

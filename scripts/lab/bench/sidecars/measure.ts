@@ -9,7 +9,7 @@ import { readProcessUsage } from "../../../lib/usage.ts";
 import { startAppAgent } from "../../../local/app/agent.ts";
 import { grantRoles } from "../../../local/app/grantRoles.ts";
 import type { Cluster } from "../../../local/clusterType.ts";
-import type { VerifyOptions } from "../../../operations/verify/options.ts";
+import type { VerifyOptions } from "../../../verify/options.ts";
 import { createFleet, type Fleet } from "./fleet.ts";
 import { renewEveryMs } from "./idleApp.ts";
 import type { ProviderCalls } from "./providerCalls.ts";

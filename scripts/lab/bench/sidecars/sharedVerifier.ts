@@ -1,10 +1,10 @@
 /** A verifier for many sidecars in one process. Each call queries the members, but all share the verdict on the same keys. */
-import { createVerifier, type Verifier } from "../../../operations/connect/verifier.ts";
-import { formatPin } from "../../../operations/verify/channel.ts";
-import { missingEvidenceFindings } from "../../../operations/verify/evidence.ts";
-import type { Verdict } from "../../../operations/verify/examine.ts";
-import type { VerifyOptions } from "../../../operations/verify/options.ts";
-import { queryMembers } from "../../../operations/verify/queryMembers.ts";
+import { createVerifier, type Verifier } from "../../../connect/verifier.ts";
+import { formatPin } from "../../../verify/channel.ts";
+import { missingEvidenceFindings } from "../../../verify/evidence.ts";
+import type { Verdict } from "../../../verify/examine.ts";
+import type { VerifyOptions } from "../../../verify/options.ts";
+import { queryMembers } from "../../../verify/queryMembers.ts";
 
 export async function createSharedVerifier(options: VerifyOptions): Promise<Verifier> {
   const verify = createVerifier(options);

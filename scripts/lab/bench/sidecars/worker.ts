@@ -2,11 +2,11 @@
 import { once, setMaxListeners } from "node:events";
 import type { AddressInfo } from "node:net";
 import { privateRole } from "../../../../node/src/stateMachine/etcd/reservedNames.ts";
+import { openSidecar } from "../../../connect/sidecar.ts";
+import { createMemberVerifier } from "../../../connect/verified.ts";
+import { createVerifier } from "../../../connect/verifier.ts";
 import { printError } from "../../../lib/terminal.ts";
-import { openSidecar } from "../../../operations/connect/sidecar.ts";
-import { createMemberVerifier } from "../../../operations/connect/verified.ts";
-import { createVerifier } from "../../../operations/connect/verifier.ts";
-import type { VerifyOptions } from "../../../operations/verify/options.ts";
+import type { VerifyOptions } from "../../../verify/options.ts";
 import { type IdleApp, startIdleApp } from "./idleApp.ts";
 import { createSharedVerifier } from "./sharedVerifier.ts";
 

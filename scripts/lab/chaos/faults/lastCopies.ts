@@ -14,7 +14,7 @@ import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { versionAt } from "../../../../node/src/store/keyspace.ts";
 import { unavailableValueText } from "../../../../node/src/store/storedValues.ts";
 import { pollUntil } from "../../../lib/wait.ts";
-import { readDirectory } from "../../../operations/store/directory.ts";
+import { readDirectory } from "../../../store/directory.ts";
 import { damageValues } from "../../diskFaults/damageValues.ts";
 import { whilePaused } from "../../faultInjector.ts";
 import { callEtcd } from "../clients/etcd.ts";

@@ -14,7 +14,7 @@ import {
   RpcRefusal,
 } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { membershipReader } from "../../../../scripts/contracts/membership.ts";
-import { readRoster } from "../../../../scripts/operations/receipts/roster.ts";
+import { readRoster } from "../../../../scripts/verify/receipts/roster.ts";
 import { catchFault } from "../../../support/faults.ts";
 import { deployMembership } from "../../../support/membership.ts";
 import { patienceMs } from "../../../support/patience.ts";

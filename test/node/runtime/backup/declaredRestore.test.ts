@@ -8,7 +8,7 @@ import {
 import { rootKey } from "../../../../node/src/stateMachine/etcd/rights.ts";
 import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
-import type { BackupSource } from "../../../../scripts/operations/backup/backupFile.ts";
+import type { BackupSource } from "../../../../scripts/backup/backupFile.ts";
 import type { BackupCluster, BackupClusterOptions } from "../../../support/backupCluster.ts";
 import { declareBackup, recoverFrom } from "../../../support/declaredRecovery.ts";
 import {

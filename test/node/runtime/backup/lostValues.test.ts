@@ -5,10 +5,10 @@ import {
   readIncompleteBackup,
   readLastBackup,
 } from "../../../../node/src/stateMachine/backup/lastBackup.ts";
-import type { BackupSource } from "../../../../scripts/operations/backup/backupFile.ts";
-import { downloadBackup } from "../../../../scripts/operations/backup/download.ts";
-import { withSource } from "../../../../scripts/operations/backup/openSource.ts";
-import type { Etcd } from "../../../../scripts/operations/store/etcd.ts";
+import type { BackupSource } from "../../../../scripts/backup/backupFile.ts";
+import { downloadBackup } from "../../../../scripts/backup/download.ts";
+import { withSource } from "../../../../scripts/backup/openSource.ts";
+import type { Etcd } from "../../../../scripts/store/etcd.ts";
 import { createBackupCluster } from "../../../support/backupCluster.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { createLosableValues } from "../../../support/losableValues.ts";

@@ -11,14 +11,14 @@ import {
 import { restoredKey } from "../../../../node/src/stateMachine/backup/finishRestore.ts";
 import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
-import { withSource } from "../../../../scripts/operations/backup/openSource.ts";
+import { withSource } from "../../../../scripts/backup/openSource.ts";
 import {
   describeMissingEndorsement,
   describePrivateState,
   withoutPrivateState,
-} from "../../../../scripts/operations/backup/privateState.ts";
-import { restoreSource } from "../../../../scripts/operations/backup/restore.ts";
-import type { Item, RestoreSource } from "../../../../scripts/operations/backup/source.ts";
+} from "../../../../scripts/backup/privateState.ts";
+import { restoreSource } from "../../../../scripts/backup/restore.ts";
+import type { Item, RestoreSource } from "../../../../scripts/backup/source.ts";
 import {
   type BackupCluster,
   type BackupClusterOptions,

@@ -16,9 +16,9 @@ import {
 import { noBytes, singleKey, toBytes } from "../../../../node/src/store/bytes.ts";
 import { encodeWrites, type SpaceName, type Write } from "../../../../node/src/store/writes.ts";
 import { createWallet } from "../../../../node/src/tee/own/wallet.ts";
-import { checkSigners } from "../../../../scripts/operations/backup/signers.ts";
-import type { SavedRoster } from "../../../../scripts/operations/receipts/roster.ts";
-import { roster } from "../../../scripts/commands/receipt/samples.ts";
+import { checkSigners } from "../../../../scripts/backup/signers.ts";
+import type { SavedRoster } from "../../../../scripts/verify/receipts/roster.ts";
+import { roster } from "../../../scripts/verify/receipts/samples.ts";
 import { storeOptions } from "../../../support/storeCommands.ts";
 import { makeBoot, makeEntries, makeSetup } from "../../consensus/support.ts";
 

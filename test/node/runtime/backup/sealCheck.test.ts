@@ -4,9 +4,9 @@ import {
   type BackupSource,
   requireBackup,
   type SealedFrame,
-} from "../../../../scripts/operations/backup/backupFile.ts";
-import { withSource } from "../../../../scripts/operations/backup/openSource.ts";
-import { trySeal } from "../../../../scripts/operations/backup/trySeal.ts";
+} from "../../../../scripts/backup/backupFile.ts";
+import { withSource } from "../../../../scripts/backup/openSource.ts";
+import { trySeal } from "../../../../scripts/backup/trySeal.ts";
 import {
   app,
   createPrivateCluster,

@@ -8,7 +8,7 @@ import { toAnyVersionUser } from "../../../../node/src/stateMachine/etcd/anyVers
 import { findAppPrefix } from "../../../../node/src/stateMachine/etcd/rights.ts";
 import { admit } from "../../../../scripts/clusterAccess/admit.ts";
 import { UnavailableError } from "../../../../scripts/clusterAccess/request.ts";
-import { checkAppOs } from "../../../../scripts/operations/doctor/appOs.ts";
+import { checkAppOs } from "../../../../scripts/diagnoses/appOs.ts";
 import { patienceMs } from "../../../support/patience.ts";
 import type { Simulator } from "../../../support/simulator.ts";
 import { toPut } from "./request.ts";

@@ -4,7 +4,7 @@ import type { MemberStatus } from "../../../../node/src/runtime/api/status.ts";
 import { verifySignatures } from "../../../../node/src/tee/quote/quoteSignatures.ts";
 import { admit } from "../../../../scripts/clusterAccess/admit.ts";
 import { UnavailableError } from "../../../../scripts/clusterAccess/request.ts";
-import { checkDeadlines } from "../../../../scripts/operations/doctor/deadlines.ts";
+import { checkDeadlines } from "../../../../scripts/diagnoses/deadlines.ts";
 import { fmspc } from "../../../../simulator/src/pki/device.ts";
 import { patienceMs } from "../../../support/patience.ts";
 import type { Simulator } from "../../../support/simulator.ts";

@@ -12,12 +12,12 @@ import { findAppPrefix } from "../../../../node/src/stateMachine/etcd/rights.ts"
 import { type AdmissionResult, admit } from "../../../../scripts/clusterAccess/admit.ts";
 import { UnavailableError } from "../../../../scripts/clusterAccess/request.ts";
 import { anyKey } from "../../../../scripts/clusterAccess/tls.ts";
-import { localVerifyOptions } from "../../../../scripts/commands/shared/verifyOptions.ts";
-import { main as workloadCommand } from "../../../../scripts/commands/workload.ts";
+import { createStandingReader } from "../../../../scripts/connect/obstacles.ts";
+import { openSidecar } from "../../../../scripts/connect/sidecar.ts";
 import { stuckAtHead } from "../../../../scripts/local/network/stuckProvider.ts";
-import { createStandingReader } from "../../../../scripts/operations/connect/obstacles.ts";
-import { openSidecar } from "../../../../scripts/operations/connect/sidecar.ts";
-import { productionImages } from "../../../../scripts/operations/release/osImages.ts";
+import { main as workloadCommand } from "../../../../scripts/owner/workload.ts";
+import { productionImages } from "../../../../scripts/release/osImages.ts";
+import { localVerifyOptions } from "../../../../scripts/verify/verifyOptions.ts";
 import { startAnvil } from "../../../support/anvil.ts";
 import { deployAppContract } from "../../../support/appContract.ts";
 import { deployMembership, transact } from "../../../support/membership.ts";

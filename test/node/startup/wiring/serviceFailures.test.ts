@@ -1,8 +1,8 @@
 /** A broken service shows in `doctor`, in the metrics and in the console's data, and its members stay healthy. */
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { main as runShares } from "../../../../scripts/commands/shares.ts";
-import { checkEffects } from "../../../../scripts/operations/doctor/effects.ts";
+import { checkEffects } from "../../../../scripts/doctor/effects.ts";
+import { main as runShares } from "../../../../scripts/store/shares.ts";
 import { patienceMs } from "../../../support/patience.ts";
 import { createTestBed, type TestNode, until, useSimulator } from "./testBed.ts";
 

@@ -9,7 +9,7 @@ import { type Keyspace, put } from "../../../../node/src/store/keyspace.ts";
 import { recordsAt } from "../../../../node/src/store/snapshot.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
 import { currentMoment, emptyStore } from "../../../../node/src/store/store.ts";
-import { openStagedValues } from "../../../../scripts/operations/store/directoryValues.ts";
+import { openStagedValues } from "../../../../scripts/store/directoryValues.ts";
 
 const [salt, valueHash] = [`00000010 ${"73".repeat(16)}`, `00000020 ${"68".repeat(32)}`];
 const layout1 = `00000000000f 00000064 0000013c

@@ -12,8 +12,8 @@ import { getOpenFile } from "../../../../node/src/storage/storeFiles/valueReader
 import { toBytes } from "../../../../node/src/store/bytes.ts";
 import { versionAt } from "../../../../node/src/store/keyspace.ts";
 import { StoredVersion } from "../../../../node/src/store/storedValues.ts";
-import { readDirectory } from "../../../../scripts/operations/store/directory.ts";
-import { readValue } from "../../../../scripts/operations/store/directoryValues.ts";
+import { readDirectory } from "../../../../scripts/store/directory.ts";
+import { readValue } from "../../../../scripts/store/directoryValues.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { flipBit } from "../sample.ts";
 import { makeValue, openMember, restart, type TestMember } from "./member.ts";

@@ -29,14 +29,14 @@ import { noHash, term } from "../../../../node/src/consensus/state/ids.ts";
 import type { Proof } from "../../../../node/src/runtime/proofs/proof.ts";
 import { counterKey } from "../../../../node/src/stateMachine/counterKey.ts";
 import { sha256Chain, sha256Tree } from "../../../../node/src/storage/digest.ts";
-import { releasedBuilds } from "../../../../scripts/contracts/builds/build.ts";
 import { membershipBytecode } from "../../../../scripts/contracts/membership.bytecode.ts";
 import {
   receiptVerifierAbi,
   receiptVerifierBytecode,
 } from "../../../../scripts/contracts/receiptVerifier.ts";
+import { releasedBuilds } from "../../../../scripts/optional/contracts/builds/build.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
-import { sampleProof as stateProofOf } from "../../commands/receipt/samples.ts";
+import { sampleProof as stateProofOf } from "../../verify/receipts/samples.ts";
 import { buildKeyProof, signedTypes } from "./signing.ts";
 
 const kmsKey = keccak_256(utf8ToBytes("kms"));

@@ -10,8 +10,8 @@ import {
   expectWithout,
 } from "../../../../scripts/lab/faults/expectation.ts";
 import { findUnmetExpectation } from "../../../../scripts/lab/faults/reaction.ts";
-import { noAgentLabel } from "../../../../scripts/lab/observation.ts";
 import { cutOffLabel } from "../../../../scripts/local/control/messages.ts";
+import { noAgentLabel } from "../../../../scripts/local/observation.ts";
 import {
   down,
   followerStatus,
@@ -19,7 +19,7 @@ import {
   leaderStatus,
   unrecordedLeaderStatus,
   withNode,
-} from "../../commands/fault/observations.ts";
+} from "./observations.ts";
 
 const paused = { ...down, process: "paused", trouble: "paused" } as const;
 const oneSurvivor = withNode(withNode(healthyObservation, 1, down), 2, down);

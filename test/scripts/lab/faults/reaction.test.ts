@@ -10,7 +10,7 @@ import {
   healthyObservation,
   leaderStatus,
   withNode,
-} from "../../commands/fault/observations.ts";
+} from "./observations.ts";
 
 const withAnyLeader = (...sides: readonly (readonly number[])[]) => ({
   sides,

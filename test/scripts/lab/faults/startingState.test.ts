@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
 import { observeStartingState } from "../../../../scripts/lab/faults/startingState.ts";
-import type { Observation } from "../../../../scripts/lab/observation.ts";
 import { cutOffLabel } from "../../../../scripts/local/control/messages.ts";
+import type { Observation } from "../../../../scripts/local/observation.ts";
 import {
   down,
   followerStatus,
   healthyObservation,
   leaderStatus,
   withNode,
-} from "../../commands/fault/observations.ts";
+} from "./observations.ts";
 
 const silent = { status: null, trouble: "does not answer (no answer in 5000 ms)" };
 const lagging = { trouble: "the leader was last heard from 1200 ms ago" };

@@ -5,7 +5,7 @@ import {
   formatMemberTable,
   formatStatusTable,
 } from "../../../../scripts/lab/faults/table.ts";
-import { noAgentLabel } from "../../../../scripts/lab/observation.ts";
+import { noAgentLabel } from "../../../../scripts/local/observation.ts";
 import {
   down,
   healthyObservation,
@@ -13,7 +13,7 @@ import {
   nodeUrl,
   unrecordedLeaderStatus,
   withNode,
-} from "../../commands/fault/observations.ts";
+} from "./observations.ts";
 
 test("the table shows each node before and after the fault", () => {
   const after = withNode(withNode(healthyObservation, 1, down), 2, { status: leaderStatus(2, 2) });

@@ -1,11 +1,6 @@
 import { expect, test } from "vitest";
 import { parseTarget, resolveTargets } from "../../../../scripts/lab/faults/targets.ts";
-import {
-  down,
-  followerStatus,
-  healthyObservation,
-  withNode,
-} from "../../commands/fault/observations.ts";
+import { down, followerStatus, healthyObservation, withNode } from "./observations.ts";
 
 test("role names and node numbers are parsed as targets", () => {
   const words = ["leader", "follower", "all", "2", "node3", "99"];

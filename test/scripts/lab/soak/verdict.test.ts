@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { formatReport } from "../../../../scripts/commands/soak/report.ts";
+import { formatReport } from "../../../../scripts/lab/soak/report.ts";
 import { parseMetric } from "../../../../scripts/lab/soak/sampler.ts";
 import { type Sample, series, seriesNames } from "../../../../scripts/lab/soak/series.ts";
 import {

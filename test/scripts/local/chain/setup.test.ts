@@ -1,21 +1,21 @@
 /** The set-up against a real chain and real guest agents of the simulator. */
 import * as AbiFunction from "ox/AbiFunction";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { jobBookAbi } from "../../../../node/src/chain/abi/jobBook.abi.ts";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
 import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { decodeResult } from "../../../../node/src/lib/abiDecoding.ts";
-import { developmentBookCreation } from "../../../../scripts/contracts/deploymentBook.ts";
-import {
-  developmentGovernanceCreation,
-  readGovernanceAddresses,
-} from "../../../../scripts/contracts/governance.ts";
-import { computeJobAddresses } from "../../../../scripts/contracts/jobBook.ts";
 import { membershipReader } from "../../../../scripts/contracts/membership.ts";
 import { openOutbox } from "../../../../scripts/contracts/outbox.ts";
 import { receiptVerifierAbi } from "../../../../scripts/contracts/receiptVerifier.ts";
 import { retire, takeBack } from "../../../../scripts/contracts/tokens.ts";
 import { type Deployment, setUp } from "../../../../scripts/local/chain/setup.ts";
+import { developmentBookCreation } from "../../../../scripts/optional/contracts/deploymentBook.ts";
+import {
+  developmentGovernanceCreation,
+  readGovernanceAddresses,
+} from "../../../../scripts/optional/contracts/governance.ts";
+import { jobBookAbi } from "../../../../scripts/optional/contracts/jobBook.abi.ts";
+import { computeJobAddresses } from "../../../../scripts/optional/contracts/jobBook.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { patienceMs } from "../../../support/patience.ts";
 import { type Simulator, startSimulator } from "../../../support/simulator.ts";

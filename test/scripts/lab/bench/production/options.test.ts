@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseBenchOptions } from "../../../../../scripts/commands/bench/cli.ts";
+import { parseBenchOptions } from "../../../../../scripts/lab/bench/cli.ts";
 import { rowNames } from "../../../../../scripts/lab/bench/production/rows.ts";
 
 const both = "--production --vs-etcd";

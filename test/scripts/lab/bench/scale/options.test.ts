@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseBenchOptions } from "../../../../../scripts/commands/bench/cli.ts";
+import { parseBenchOptions } from "../../../../../scripts/lab/bench/cli.ts";
 import { describeEtcdVersion } from "../../../../../scripts/lab/bench/etcd.ts";
 import { checkDiskSpace, parts, scaleSizes } from "../../../../../scripts/lab/bench/scale/plan.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseBenchOptions } from "../../../../../scripts/commands/bench/cli.ts";
+import { parseBenchOptions } from "../../../../../scripts/lab/bench/cli.ts";
 import { serviceLoadNames } from "../../../../../scripts/lab/bench/service/loads.ts";
 import { findBaseline } from "../../../../../scripts/lab/bench/service/run.ts";
 
