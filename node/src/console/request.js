@@ -16,11 +16,9 @@ const pauseMs = 300;
 /** A member responds like this if the leader fails during a command. */
 const leaderlessStatuses = [503, 504];
 
-/** Fires `rejected` when a member no longer accepts the token that a request was sent with. */
-export const tokenEvents = new EventTarget();
-
 /**
- * Rejects with an Error for the user if no member responds.
+ * Rejects with an Error for the user if no member responds. Fires `tokenrejected` at the window if a member no longer
+ * accepts the request's token.
  *
  * @param {string} path from the node's root, without the first slash
  * @param {RequestOptions} [options]
@@ -43,7 +41,7 @@ export async function request(path, options = {}) {
     };
     const response = await fetchWhole(path, init);
     if (response?.status === 401 && "authorization" in init.headers)
-      tokenEvents.dispatchEvent(new Event("rejected"));
+      dispatchEvent(new Event("tokenrejected"));
     const isLast = kind === "write" || performance.now() > deadlineMs;
     const awaitsLeader = kind === "command" && leaderlessStatuses.includes(response?.status ?? 0);
     if (response !== null && (isLast || !awaitsLeader)) return response;

@@ -7,7 +7,7 @@
  */
 
 import { h, setText } from "./dom.js";
-import { request, tokenEvents } from "./request.js";
+import { request } from "./request.js";
 import { onSource, sourceOrigin } from "./source.js";
 
 /** @type {{ name: string, token: string, machines: Set<string> } | null} */
@@ -48,7 +48,7 @@ export const askToSignIn = () => signInElement?.isConnected && signInElement.sho
 export const onSession = (listener) => listeners.add(listener);
 
 /** @param {{ hasExpired: boolean }} state is kept for the reloaded page */
-function endSession(state) {
+export function endSession(state) {
   if (user === null) return;
   user = null;
   // The reload may take long, if the node is frozen.
@@ -79,7 +79,6 @@ export function sessionButton(button) {
   signInElement = signInDialog();
   document.body.append(signInElement);
   button.addEventListener("click", () => (userName() === null ? askToSignIn() : signOut()));
-  tokenEvents.addEventListener("rejected", () => endSession({ hasExpired: true }));
   setInterval(checkSession, checkEveryMs);
   if (history.state?.hasExpired) askToSignIn();
   history.replaceState(null, "");
