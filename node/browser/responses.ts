@@ -91,7 +91,10 @@ export type EtcdResponses = {
   "lease/leases": { leases?: { ID: string }[] };
   "lease/timetolive": { TTL?: string; grantedTTL?: string; keys?: string[] };
   "kv/range": { header: { revision: string }; kvs?: KeyValue[]; count?: string };
-  "kv/txn": { succeeded?: boolean };
+  "kv/txn": {
+    header: { revision: string };
+    responses?: { response_range?: { kvs?: KeyValue[] } }[];
+  };
   "cluster/member/list": { members: { ID: string; peerURLs: string[] }[] };
   "maintenance/transfer-leadership": object;
 };

@@ -1,6 +1,6 @@
-/** Asks for confirmation before a deployment is replaced or removed. */
+/** Asks for confirmation before something is replaced or removed. */
 
-import { h, setText } from "./dom.js";
+import { h, setAttribute, setText } from "./dom.js";
 import { errorMessage } from "./format.js";
 
 /**
@@ -8,7 +8,7 @@ import { errorMessage } from "./format.js";
  */
 
 export function confirmDialog() {
-  const title = h("h2", { id: "question" });
+  const title = h("h2");
   const about = h("p");
   const problem = h("p", { class: "problem", role: "alert" });
   const cancel = h("button", { type: "button", click: () => element.close() }, "Cancel");
@@ -16,19 +16,21 @@ export function confirmDialog() {
   const actions = h("div", { class: "actions" }, cancel, yes);
   const form = h("form", { submit }, title, about, problem, actions);
   /** @type {HTMLDialogElement} */
-  const element = h("dialog", { "aria-labelledby": "question" }, form);
+  const element = h("dialog", {}, form);
   /** @type {Confirmation["act"] | null} */
   let act = null;
 
   /** @param {Event} event */
   async function submit(event) {
     event.preventDefault();
+    yes.disabled = true;
     try {
       await act?.();
       element.close();
     } catch (error) {
       setText(problem, errorMessage(error));
     }
+    yes.disabled = false;
   }
 
   return {
@@ -37,6 +39,7 @@ export function confirmDialog() {
     confirm(next) {
       act = next.act;
       setText(title, next.title);
+      setAttribute(element, "aria-label", next.title);
       setText(about, next.about);
       setText(yes, next.yes);
       setText(problem, "");

@@ -7,17 +7,21 @@ import { askToSignIn, onSession, userName } from "./session.js";
 
 /** @import { Panel } from "./dom.js" */
 
+const slowMs = 300;
+
 /** @returns {Panel} */
 export function counter() {
   const figure = tile("Counter");
   figure.element.className = "";
   const button = h("button", { type: "button", class: "main", click: increment }, "Increment");
   const problem = h("p", { class: "problem", role: "alert" });
+  const progress = h("p", { class: "quiet", role: "status" });
   const element = h(
     "div",
     { class: "counter", hidden: "" },
     h("dl", {}, figure.element),
     button,
+    progress,
     problem,
   );
   let isHealthy = false;
@@ -36,6 +40,7 @@ export function counter() {
 
   async function increment() {
     setText(problem, "");
+    const timer = setTimeout(() => setText(progress, "Waiting for the members…"), slowMs);
     try {
       await command("increment");
       await load();
@@ -43,6 +48,8 @@ export function counter() {
       if (error instanceof ApiError && error.status === 401) askToSignIn();
       else setText(problem, errorMessage(error));
     }
+    clearTimeout(timer);
+    setText(progress, "");
   }
 
   onSession(() => {
@@ -52,6 +59,8 @@ export function counter() {
   return {
     element,
     update({ health }) {
+      // The error of an outage ends with the outage.
+      if (health.ok && !isHealthy) setText(problem, "");
       isHealthy = health.ok;
       if (!document.hidden && element.parentElement?.checkVisibility()) void load();
     },

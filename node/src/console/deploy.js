@@ -26,6 +26,7 @@ export function deployForm({ confirm, onChange }) {
   const port = h("input", { type: "number", min: 1, max: 65_535, placeholder: "none" });
   const extraFields = h("textarea", { rows: 4, spellcheck: "false", placeholder: example });
   const statusLine = h("p", { role: "status" });
+  const send = h("button", { class: "main" }, "Deploy");
   const fields = Object.entries({ Image: image, Replicas: replicas, Port: port });
   const extraSection = h(
     "details",
@@ -37,7 +38,7 @@ export function deployForm({ confirm, onChange }) {
     "form",
     { class: "deploy", submit, "aria-label": "Deploy" },
     ...fields.map(([name, input]) => h("label", {}, name, input)),
-    h("button", { class: "main" }, "Deploy"),
+    send,
     extraSection,
     statusLine,
   );
@@ -46,6 +47,7 @@ export function deployForm({ confirm, onChange }) {
   async function submit(event) {
     event.preventDefault();
     setText(statusLine, "");
+    send.disabled = true;
     try {
       const request = readForm();
       await change("POST", "api/v1/deployments", request).then(
@@ -58,6 +60,7 @@ export function deployForm({ confirm, onChange }) {
     } catch (error) {
       setText(statusLine, errorMessage(error));
     }
+    send.disabled = false;
   }
 
   /** Empty fields are not sent: they get their default, or keep their value. */

@@ -1,7 +1,7 @@
 /** The Governance tab: proposals with their calls and votes, and the cluster's current parameters. */
 
 import { read } from "./api.js";
-import { h, syncList, tile } from "./dom.js";
+import { h, setText, syncList, tile } from "./dom.js";
 import { amount, count, pluralize, units } from "./format.js";
 import { livePage } from "./livePage.js";
 import { proposalView } from "./proposal.js";
@@ -25,6 +25,7 @@ export function governance() {
   const [summaryTiles, parameters] = [figures(), parameterTable()];
   const list = h("div");
   const noProposalsNotice = h("p", { class: "quiet" }, "There are no proposals yet.");
+  const rest = h("p", { class: "quiet ways" });
   /** @type {(proposals: readonly Proposal[]) => void} */
   const show = syncList(list, ({ id }) => id, proposalView);
   const content = h(
@@ -33,6 +34,7 @@ export function governance() {
     summaryTiles.element,
     noProposalsNotice,
     list,
+    rest,
     parameters.element,
   );
 
@@ -49,7 +51,9 @@ export function governance() {
     noProposalsNotice.hidden = proposals.length > 0;
     summaryTiles.update(state, proposals);
     parameters.update(state);
-    show(proposals.filter(({ phase }, index) => index < shownMax || openPhases.has(phase)));
+    const shown = proposals.filter(({ phase }, index) => index < shownMax || openPhases.has(phase));
+    show(shown);
+    setText(rest, shown.length < proposals.length ? "Older finished proposals are not shown." : "");
   }
 
   return livePage({ title: "Governance", parts: [empty, content], refresh });
@@ -95,9 +99,28 @@ function figures() {
   };
 }
 
+const meanings = new Map(
+  Object.entries({
+    SUSPECT_AFTER_MS: "How long the leader may be silent before members replace it",
+    REPUTATION_FIRST: "A new worker's reputation",
+    REPUTATION_VERIFIED_LEAST: "A verified worker's minimum reputation",
+    REPUTATION_GAINED_QUALITY_90: "The gain for a job that is rated at least 90",
+    REPUTATION_GAINED_QUALITY_75: "The gain for a job that is rated at least 75",
+    REPUTATION_GAINED_QUALITY_60: "The gain for a job that is rated at least 60",
+    REPUTATION_LOST_REJECTED: "The loss when an arbiter rejects a result",
+    REPUTATION_LOST_ABANDONED: "The loss when a worker stops responding during a job",
+    REPUTATION_LOST_TIMED_OUT: "The loss when a worker misses a deadline",
+    JOB_FEE_BASIS_POINTS: "The fee on rewards, in hundredths of a percent",
+  }),
+);
+
 function parameterTable() {
   /** @type {Columns<[string, number]>} */
-  const columns = { Parameter: ([name]) => name, Value: ([, value]) => count(value) };
+  const columns = {
+    Parameter: ([name]) => name,
+    Value: ([, value]) => count(value),
+    Meaning: ([name]) => meanings.get(name) ?? "–",
+  };
   const table = liveTable({ title: "Parameters", columns, getKey: ([name]) => name });
   const title = h("h2", { id: "parameters" }, "Parameters in force");
   return {

@@ -1,6 +1,6 @@
 /** A key's earlier values from the store, with time and author as far back as the log is kept. */
 
-import { h } from "./dom.js";
+import { h, setText } from "./dom.js";
 import { callEtcd, formatBytes, fromBase64, toBase64 } from "./etcd.js";
 import { count, formatTime } from "./format.js";
 import { request } from "./request.js";
@@ -12,7 +12,8 @@ import { credentials } from "./session.js";
  * @typedef {KeyValue & { from: number, entry: (LogEntry & { author: string | undefined }) | undefined }} Version
  */
 
-const stepsMax = 12;
+/** Longer values are folded, because laying them out takes long. */
+const unfoldedLengthMax = 2_000;
 const pageSize = 1_000;
 const pagesMax = 5;
 
@@ -22,12 +23,12 @@ const pagesMax = 5;
  * @param {Uint8Array} key
  * @param {KeyValue} stored the key's current version in the store
  * @param {number} revision the store's revision when it was read
+ * @param {number} versionsMax
  * @returns {Promise<Version[]>}
- *
  */
-export async function fetchHistory(key, stored, revision) {
+export async function fetchHistory(key, stored, revision, versionsMax) {
   const versions = [stored];
-  while (versions.length < stepsMax && versions[versions.length - 1].version !== "1") {
+  while (versions.length < versionsMax && versions[versions.length - 1].version !== "1") {
     const before = String(BigInt(versions[versions.length - 1].mod_revision) - 1n);
     const range = { key: toBase64(key), revision: before, serializable: true };
     const { kvs = [] } = await callEtcd("kv/range", range).catch(() => ({ kvs: [] }));
@@ -83,8 +84,8 @@ async function entriesBefore(index) {
  * @returns {Promise<{ entries: LogEntry[], lastIndex: number }>}
  */
 async function logPage(range) {
-  const response = await request(`log?${range}`, { credentials });
-  return response.ok ? await response.json() : { entries: [], lastIndex: 0 };
+  const response = await request(`log?${range}`, { credentials }).catch(() => null);
+  return response?.ok ? await response.json() : { entries: [], lastIndex: 0 };
 }
 
 export function historyTable() {
@@ -93,18 +94,26 @@ export function historyTable() {
     h("th", { scope: "col" }, name),
   );
   const head = h("thead", {}, h("tr", {}, ...heads));
-  const element = h(
-    "table",
-    { class: "history", hidden: "" },
-    h("caption", {}, "History"),
-    head,
-    body,
-  );
+  const caption = h("caption");
+  const table = h("table", { class: "history" }, caption, head, body);
+  const older = h("button", { type: "button" }, "Show older versions");
+  const gap = h("p", { class: "quiet" }, "Older versions are compacted, or could not be read.");
+  const element = h("div", { hidden: "" }, table, older, gap);
   return {
     element,
-    /** @param {readonly Version[]} versions */
-    show(versions) {
-      element.hidden = versions.length === 0;
+    /**
+     * @param {readonly Version[]} versions
+     * @param {(() => void) | false} showOlder false if no older version can be read
+     */
+    show(versions, showOlder) {
+      const total = Number(versions.at(0)?.version ?? 0);
+      const isWhole = versions.length === total;
+      element.hidden = total === 0;
+      const part = `History: the newest ${count(versions.length)} of ${count(total)} versions`;
+      setText(caption, isWhole ? "History" : part);
+      older.hidden = isWhole || !showOlder;
+      older.onclick = showOlder || null;
+      gap.hidden = isWhole || !older.hidden;
       body.replaceChildren(...versions.map(row));
     },
   };
@@ -112,6 +121,8 @@ export function historyTable() {
 
 /** @param {Version} version */
 function row({ mod_revision: revision, value, entry, from }) {
+  const text = formatBytes(fromBase64(value));
+  const summary = h("summary", {}, `${count(text.length)} characters`);
   const when =
     entry === undefined
       ? `before entry ${count(from)}`
@@ -122,6 +133,6 @@ function row({ mod_revision: revision, value, entry, from }) {
     h("td", {}, count(Number(revision))),
     h("td", {}, when),
     h("td", {}, entry?.author ?? "–"),
-    h("td", {}, formatBytes(fromBase64(value)).slice(0, 200)),
+    h("td", {}, text.length > unfoldedLengthMax ? h("details", {}, summary, text) : text),
   );
 }

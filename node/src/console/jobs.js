@@ -9,6 +9,8 @@ import { liveTable } from "./table.js";
 /** @import { Job, JobEvent, JobStats } from "../../browser/responses.ts" */
 /** @import { Columns } from "./table.js" */
 
+/** @typedef {{ text: string, to: string, worker: string | null }} Settlement */
+
 const listedMax = 20;
 const activeStates = new Set(["preparing", "running"]);
 /** @type {Record<string, string>} */
@@ -146,6 +148,19 @@ const eventLabels = {
 };
 const failureEvents = new Set(["failed", "lost", "rejected", "reverted"]);
 
+/**
+ * The members record only the transaction that settles a job, and no event or time for it.
+ *
+ * @param {Job} job
+ * @returns {Settlement[]}
+ */
+function listSettlement({ chain, status, worker, isHalved }) {
+  if (!chain?.closedIn) return [];
+  const isPaid = status === "confirmed" || isHalved;
+  const text = `${isPaid ? "paid" : "settled"} on the chain, in ${abbreviate(chain.closedIn)}`;
+  return [{ text, to: status, worker: isPaid ? worker : null }];
+}
+
 /** @param {JobEvent} jobEvent */
 function describeEvent({ event, from, error, by, reason }) {
   if (reason !== undefined) return `offered by ${reason}`;
@@ -155,10 +170,10 @@ function describeEvent({ event, from, error, by, reason }) {
   return failureEvents.has(event) && error !== null ? `${text}: ${error}` : text;
 }
 
-/** @type {Columns<JobEvent>} */
+/** @type {Columns<JobEvent | Settlement>} */
 const historyColumns = {
-  Time: ({ atMs }) => formatTime(atMs),
-  Event: describeEvent,
+  Time: (row) => ("atMs" in row ? formatTime(row.atMs) : "–"),
+  Event: (row) => ("atMs" in row ? describeEvent(row) : row.text),
   "New state": ({ to }) => ({ text: to, tone: to === "running" ? undefined : tones[to] }),
   Worker: ({ worker }) => workerLink(worker),
 };
@@ -193,18 +208,21 @@ export function jobView() {
     /** @param {string} name */
     choose(name) {
       id = /^[cj]\d+$/.test(name) ? name : null;
-      element.hidden = id === null;
+      element.hidden = true;
       output.choose(id);
     },
     focus: () => id !== null && title.focus(),
     async load() {
-      if (id === null) return;
+      const requested = id;
+      if (requested === null) return;
       /** @type {[Job, JobEvent[]]} */
       const [job, rows] = await Promise.all([read(`jobs/${id}`), read(`jobs/${id}/events`)]);
+      if (requested !== id) return;
+      element.hidden = false;
       setText(title, `Job ${job.id}`);
       details.show(Object.values(detailFields).map((format) => format(job)));
       showFiles(job.result.map((cid, index) => ({ cid, name: job.resultNames?.[index] ?? cid })));
-      history.show(rows);
+      history.show([...rows, ...listSettlement(job)]);
       await output.show(job);
     },
   };
@@ -220,12 +238,15 @@ function outputView() {
 
   async function fetchText() {
     if (!element.open) return;
-    /** @type {{ output?: string, text?: string }} */
+    const requested = id;
+    /** @type {{ output?: string, text?: string, from?: number }} */
     const response = await read(`jobs/${id}/${hasResult ? "output" : "log"}`).catch(() => ({
       text: "",
     }));
+    if (requested !== id) return;
     const none = hasResult ? "No output." : "No output yet, or the worker does not share it.";
-    setText(text, plainOutput(response.output || response.text || none));
+    const gap = response.from ? "(Earlier output is not kept.)\n" : "";
+    setText(text, gap + plainOutput(response.output || response.text || none));
   }
 
   return {
@@ -235,6 +256,7 @@ function outputView() {
       if (next === id) return;
       id = next;
       element.open = false;
+      setText(text, "");
     },
     /** @param {Job} job */
     async show({ attempt, exitCode }) {

@@ -1,6 +1,12 @@
-/** The view of one key: an editor that saves with compare-and-swap, the key's history, and its proof. */
+/**
+ * The view of one key: an editor that saves with compare-and-swap, the key's history, and its proof.
+ *
+ * Each key has its own pane, so no button or late response can reach another key. A pane with unsaved text is kept
+ * while other keys are open.
+ */
 import { fromEditable, hasBidi, toEditable } from "./bidi.js";
-import { h, setText } from "./dom.js";
+import { confirmDialog } from "./confirmDialog.js";
+import { h, setAttribute, setText } from "./dom.js";
 import {
   callEtcd,
   decodeText,
@@ -18,7 +24,8 @@ import { fetchHistory, historyTable } from "./history.js";
 import { request } from "./request.js";
 import { credentials, onSession } from "./session.js";
 
-/** @import { KeyValue } from "../../browser/responses.ts" */
+/** @import { EtcdResponses, KeyValue } from "../../browser/responses.ts" */
+/** @import { Confirmation } from "./confirmDialog.js" */
 
 /**
  * `onChange`: called once this page has changed a key.
@@ -26,81 +33,120 @@ import { credentials, onSession } from "./session.js";
  * @param {{ onChange(): void }} options
  */
 export function keyView({ onChange }) {
+  const { element: dialog, confirm } = confirmDialog();
+  const element = h("section", { class: "key", "aria-label": "Key" });
+  /** @type {Map<string, ReturnType<typeof keyPane>>} */
+  const panes = new Map();
+  /** @type {ReturnType<typeof keyPane> | null} */
+  let current = null;
+
+  /** @param {Uint8Array | null} key */
+  async function show(key) {
+    for (const [name, pane] of panes) if (!pane.isEdited()) panes.delete(name);
+    element.hidden = key === null;
+    current = null;
+    if (key === null) return;
+    current = panes.get(toPercent(key)) ?? keyPane(key, { confirm, onChange });
+    panes.set(toPercent(key), current);
+    element.replaceChildren(current.element);
+    await current.loadOnce();
+  }
+
+  const retry = () => current?.loadOnce();
+  onSession(retry);
+  document.body.append(dialog);
+  addEventListener("beforeunload", (event) => {
+    // The end of a session empties the page, and nothing may prevent its reload.
+    if (element.isConnected && [...panes.values()].some((pane) => pane.isEdited()))
+      event.preventDefault();
+  });
+  return { element, show, retry, focus: () => current?.focus() };
+}
+
+const conflictNotice =
+  "Nothing was written: the key has changed since it was read. Reload keeps your text, and lists the new value in the history.";
+
+/**
+ * @param {Uint8Array} key
+ * @param {{ confirm(confirmation: Confirmation): void, onChange(): void }} options
+ */
+function keyPane(key, { confirm, onChange }) {
   const history = historyTable();
-  const form = keyForm({
-    save: (value) => write({ request_put: { value, ...keepLease(stored) } }),
-    remove: () => write({ request_delete_range: {} }),
+  const form = keyForm(formatBytes(key), {
+    save: (value) => write({ request_put: { value, ...keepLease(stored) } }, "Written."),
+    remove: () =>
+      confirm({
+        title: `Delete ${formatBytes(key)}?`,
+        about: "The console cannot restore a deleted key.",
+        yes: "Delete",
+        act: async () => void write({ request_delete_range: {} }, "Deleted."),
+      }),
+    reload: load,
     async proof() {
-      if (key === null) return;
       form.showStatus("Waiting for members to sign…");
       form.showStatus(await saveProof(key));
     },
-    reload: () => show(key),
   });
-  const element = h(
-    "section",
-    { class: "key", "aria-label": "Key" },
-    form.element,
-    history.element,
-  );
-  /** @type {Uint8Array | null} */
-  let key = null;
   /**
    * The value that was read. It is replaced only if it has not changed; null if there is none.
    *
    * @type {KeyValue | null}
    */
   let stored = null;
-  let isUnreadable = false;
-  let readCount = 0;
+  let isLoaded = false;
 
-  /** @param {Uint8Array | null} next */
-  async function show(next) {
-    readCount += 1;
-    const thisRead = readCount;
-    // A slow response must not replace the key that was opened after it.
-    const isOutdated = () => thisRead !== readCount;
-    key = next;
-    element.hidden = key === null;
-    if (key === null) return;
-    form.showStatus("");
-    isUnreadable = false;
-    try {
-      if (isPrivate(key)) throw new Error(privateNotice);
-      const { header, kvs = [] } = await callEtcd("kv/range", { key: toBase64(key) });
-      if (isOutdated()) return;
-      stored = kvs[0] ?? null;
-      form.present(key, stored);
-      const versions = stored && (await fetchHistory(key, stored, Number(header.revision)));
-      if (!isOutdated()) history.show(versions ?? []);
-    } catch (error) {
-      if (isOutdated()) return;
-      // Otherwise the form would still show the previous key, while its buttons act on this one.
-      isUnreadable = true;
-      form.presentUnreadable(key);
-      history.show([]);
-      form.showStatus(errorMessage(error));
-    }
+  function load() {
+    return form.run("Loading…", async () => {
+      if (isPrivate(key)) return privateNotice;
+      present(await callEtcd("kv/range", { key: toBase64(key) }));
+      return "";
+    });
   }
 
-  /** @param {Record<string, object>} operation */
-  async function write(operation) {
-    if (key === null) return;
-    try {
-      if (await replace(key, stored, operation)) {
-        await show(key);
-        form.showStatus("Written.");
-        onChange();
-      } else form.showStatus("Not saved: the key has changed since it was read. Reload it.");
-    } catch (error) {
-      form.showStatus(errorMessage(error));
-    }
+  /**
+   * @param {Record<string, object>} operation
+   * @param {string} outcome
+   */
+  function write(operation, outcome) {
+    const sentText = form.text();
+    return form.run("Writing…", async () => {
+      const range = await replace(key, stored, operation);
+      if (range === null) return conflictNotice;
+      if (form.text() === sentText) form.discard();
+      present(range);
+      onChange();
+      return form.isEdited() ? "" : outcome;
+    });
   }
 
-  const retry = () => isUnreadable && show(key);
-  onSession(retry);
-  return { element, show, retry, focus: form.focus };
+  /** @param {EtcdResponses["kv/range"]} range */
+  function present({ header, kvs = [] }) {
+    stored = kvs.at(0) ?? null;
+    isLoaded = true;
+    form.present(stored);
+    void showHistory(Number(header.revision), firstVersionsMax);
+  }
+
+  /**
+   * @param {number} revision
+   * @param {number} versionsMax
+   */
+  async function showHistory(revision, versionsMax) {
+    const newest = stored;
+    const versions = newest === null ? [] : await fetchHistory(key, newest, revision, versionsMax);
+    const showOlder = () => showHistory(revision, 2 * versionsMax);
+    if (newest === stored) history.show(versions, versions.length === versionsMax && showOlder);
+  }
+
+  return {
+    element: h("div", {}, form.element, history.element),
+    loadOnce: () => isLoaded || load(),
+    isEdited: form.isEdited,
+    focus: form.focus,
+  };
 }
+
+const firstVersionsMax = 12;
 
 /**
  * A put without the lease would detach it, and the key would never expire.
@@ -113,17 +159,18 @@ const keepLease = (stored) => (stored?.lease === undefined ? {} : { lease: store
  * @param {Uint8Array} key
  * @param {KeyValue | null} stored
  * @param {Record<string, object>} operation
- * @returns whether the key still held what was read, and so was written
+ * @returns the key as it is after the write; null if it no longer held what was read, and so was not written
  */
 async function replace(key, stored, operation) {
   const encodedKey = toBase64(key);
   const [[kind, fields]] = Object.entries(operation);
   const revision = stored?.mod_revision ?? "0";
-  const { succeeded } = await callEtcd("kv/txn", {
+  const { header, responses = [] } = await callEtcd("kv/txn", {
     compare: [{ key: encodedKey, target: "MOD", result: "EQUAL", mod_revision: revision }],
-    success: [{ [kind]: { key: encodedKey, ...fields } }],
+    success: [{ [kind]: { key: encodedKey, ...fields } }, { request_range: { key: encodedKey } }],
   });
-  return succeeded === true;
+  const range = responses.at(-1)?.response_range;
+  return range === undefined ? null : { ...range, header };
 }
 
 /**
@@ -143,68 +190,110 @@ export async function saveProof(key) {
   }
 }
 
-/** @param {{ save(value: string): void, remove(): void, proof(): void, reload(): void }} actions */
-function keyForm({ save, remove, proof, reload }) {
-  const title = h("h2", { class: "hash", tabindex: "-1" });
+/**
+ * @param {string} name
+ * @param {{ save(value: string): void, remove(): void, proof(): void, reload(): void }} actions
+ */
+function keyForm(name, { save, remove, proof, reload }) {
+  const title = h("h2", { class: "hash", tabindex: "-1" }, name);
   const state = h("p", { class: "quiet" });
-  const statusLine = h("p", { role: "status" });
-  const value = h("textarea", { rows: "8", "aria-label": "Value", spellcheck: "false" });
-  /**
-   * @param {string} text
-   * @param {() => void} click
-   */
-  const button = (text, click) => h("button", { type: "button", click }, text);
-  const saveButton = h("button", { class: "main" }, "Save");
-  const deleteButton = button("Delete", remove);
-  const proofButton = button("Download proof", proof);
-  const otherButtons = [deleteButton, proofButton, button("Reload", reload)];
+  const unsaved = h("p", { class: "waiting" }, "Your text is not saved.");
+  const statusLine = h("p", { class: "hash", role: "status" });
+  const value = h("textarea", { rows: "8", "aria-label": "Value", spellcheck: "false", input });
+  const saveButton = button("Save", () =>
+    save(toBase64(encodeText(hasEscapes ? fromEditable(value.value) : value.value))),
+  );
+  saveButton.className = "main";
+  const [deleteButton, discardButton] = [button("Delete", remove), button("Discard", discard)];
+  const buttons = [saveButton, discardButton, button("Download proof", proof), deleteButton];
+  const reloadButton = button("Reload", reload);
+  const editor = [state, value, ...buttons];
+  const actions = h("div", { class: "actions" }, ...buttons, reloadButton);
+  for (const part of editor) part.hidden = true;
+  /** @type {KeyValue | null} */
+  let stored = null;
   let hasEscapes = false;
-  /** @param {Event} event */
-  const submit = (event) => {
-    event.preventDefault();
-    save(toBase64(encodeText(hasEscapes ? fromEditable(value.value) : value.value)));
-  };
-  const actions = h("div", { class: "actions" }, saveButton, ...otherButtons);
-  const editor = [state, value, saveButton, deleteButton, proofButton];
+  let isEdited = false;
+  let isBusy = false;
+
+  function input() {
+    isEdited = true;
+    if (!isBusy) setText(statusLine, "");
+    updateButtons();
+  }
+
+  function updateButtons() {
+    setAttribute(saveButton, "aria-disabled", isBusy || !(isEdited || stored === null));
+    setAttribute(deleteButton, "aria-disabled", isBusy || stored === null);
+    setAttribute(discardButton, "aria-disabled", isBusy || !isEdited);
+    setAttribute(reloadButton, "aria-disabled", isBusy);
+    unsaved.hidden = !isEdited;
+  }
+
+  /** Replaces the editor's text with the stored value. */
+  function discard() {
+    const bytes = fromBase64(stored?.value);
+    const text = formatBytes(bytes);
+    hasEscapes = hasBidi(text);
+    isEdited = false;
+    value.value = hasEscapes ? toEditable(text) : text;
+    // A textarea turns carriage returns into line feeds, so saving would change such a value.
+    value.readOnly = decodeText(bytes) === null || bytes.includes(carriageReturn);
+    updateButtons();
+  }
+
   return {
-    element: h("form", { submit }, title, state, value, actions, statusLine),
+    element: h("form", {}, title, state, value, actions, unsaved, statusLine),
     /** @param {string} text */
     showStatus: (text) => setText(statusLine, text),
     focus: () => title.focus(),
-    /** @param {Uint8Array} key */
-    presentUnreadable(key) {
-      setText(title, formatBytes(key));
-      for (const part of editor) part.hidden = true;
-    },
+    text: () => value.value,
+    isEdited: () => isEdited,
+    discard,
     /**
-     * @param {Uint8Array} key
-     * @param {KeyValue | null} stored
+     * Runs one request at a time.
+     *
+     * @param {string} progress
+     * @param {() => Promise<string>} task resolves to the outcome, for the user
      */
-    present(key, stored) {
-      const bytes = fromBase64(stored?.value);
+    async run(progress, task) {
+      if (isBusy) return;
+      isBusy = true;
+      setText(statusLine, progress);
+      updateButtons();
+      setText(statusLine, await task().catch(errorMessage));
+      isBusy = false;
+      updateButtons();
+    },
+    /** @param {KeyValue | null} next is shown in the editor, unless that has unsaved text */
+    present(next) {
+      stored = next;
+      setText(state, describe(stored));
       for (const part of editor) part.hidden = false;
-      setText(title, formatBytes(key));
-      setText(state, describe(stored, bytes));
-      const text = formatBytes(bytes);
-      hasEscapes = hasBidi(text);
-      value.value = hasEscapes ? toEditable(text) : text;
-      // A textarea turns carriage returns into line feeds, so saving would change such a value.
-      const isEditable = decodeText(bytes) !== null && !bytes.includes(carriageReturn);
-      value.readOnly = !isEditable;
-      saveButton.disabled = !isEditable;
-      deleteButton.disabled = stored === null;
+      if (!isEdited) discard();
     },
   };
 }
 
+/**
+ * A button that `aria-disabled` turns off. With `disabled`, it would lose the focus.
+ *
+ * @param {string} text
+ * @param {() => void} act
+ * @returns {HTMLButtonElement}
+ */
+function button(text, act) {
+  const element = h("button", { type: "button" }, text);
+  element.addEventListener("click", () => element.ariaDisabled === "true" || act());
+  return element;
+}
+
 const carriageReturn = 13;
 
-/**
- * @param {KeyValue | null} stored
- * @param {Uint8Array} bytes
- */
-function describe(stored, bytes) {
+/** @param {KeyValue | null} stored */
+function describe(stored) {
   if (stored === null) return "This key does not exist yet.";
+  const bytes = fromBase64(stored.value);
   const { mod_revision: revision, version, lease } = stored;
   const times = version === "1" ? "once" : `${count(Number(version))} times`;
   const parts = [`Revision ${count(Number(revision))}, written ${times}`];

@@ -15,8 +15,12 @@ import { settlement } from "./settlement.js";
 import { onSource, sourceUrl } from "./source.js";
 import { workerList, workerView } from "./workers.js";
 
-/** @import { JobStats } from "../../browser/responses.ts" */
+/** @import { Job, JobStats } from "../../browser/responses.ts" */
 /** @import { View } from "./dom.js" */
+
+/** @typedef {{ jobs: readonly Job[], isCut: boolean }} Unsettled The oldest decided jobs whose rewards are still in the contract. */
+
+const unsettledMax = 50;
 
 /** @returns {View} */
 export function market() {
@@ -37,10 +41,14 @@ export function market() {
   ];
 
   async function refresh() {
-    /** @type {JobStats} */
-    const overview = await read("jobs/stats/overview");
+    /** @type {[JobStats, Job[]]} */
+    const [overview, listed] = await Promise.all([
+      read("jobs/stats/overview"),
+      read(`jobs?unsettled=true&consistency=local&limit=${unsettledMax + 1}`),
+    ]);
+    const unsettled = { jobs: listed.slice(0, unsettledMax), isCut: listed.length > unsettledMax };
     empty.hidden = overview.jobs > 0;
-    await Promise.all(parts.map((part) => part.load(overview)));
+    await Promise.all(parts.map((part) => part.load(overview, unsettled)));
   }
 
   const page = livePage({
@@ -118,8 +126,11 @@ function figures() {
   const element = h("dl", { class: "tiles" }, ...tiles);
   return {
     element,
-    /** @param {JobStats} stats */
-    load({ jobs, byStatus, promises, queue, capacity, ...rest }) {
+    /**
+     * @param {JobStats} stats
+     * @param {Unsettled} unsettled
+     */
+    load({ jobs, byStatus, promises, queue, capacity, ...rest }, unsettled) {
       const { confirmedShare: share, confirmedAfterMsMean: tookMs, ...money } = rest;
       element.hidden = jobs === 0;
       const { confirmed: done, cancelled, failed, expired, ...others } = byStatus;
@@ -137,8 +148,25 @@ function figures() {
       const ofEnded = `of ${pluralize(ended, "job")} that ended${after}`;
       if (share === null) confirmed.show("–", "no job has ended yet");
       else confirmed.show(percent(share), ofEnded);
-      const [inEscrow, paid, refunded] = [money.escrowed, money.paid, money.refunded].map(amounts);
-      escrowed.show(inEscrow, `${paid} earned, ${refunded} refunded`);
+      const held = addRewards(money.escrowed, unsettled.jobs);
+      const [inEscrow, paid, refunded] = [held, money.paid, money.refunded].map(amounts);
+      const bound = unsettled.isCut ? "over " : "";
+      escrowed.show(bound + inEscrow, `${paid} earned, ${refunded} refunded`);
     },
   };
+}
+
+/**
+ * The members' sums count a reward as paid once its job is decided, but the contract holds it until the settlement.
+ *
+ * @param {JobStats["escrowed"]} escrowed
+ * @param {readonly Job[]} unsettled
+ */
+function addRewards(escrowed, unsettled) {
+  const sums = { ...escrowed };
+  for (const { token, reward } of unsettled) {
+    const address = token ?? `0x${"0".repeat(40)}`;
+    sums[address] = String(BigInt(sums[address] ?? 0) + BigInt(reward));
+  }
+  return sums;
 }

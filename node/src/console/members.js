@@ -2,7 +2,7 @@
 import { summarizeAttestation } from "./attestation.js";
 import { entriesBehind, isHealthy, isReachable } from "./clusterState.js";
 import { h, setAttribute, setText, shortHash, syncList } from "./dom.js";
-import { abbreviate, ago, count, hostOf, webUrl } from "./format.js";
+import { ago, count, hostOf, webUrl } from "./format.js";
 import { memberName } from "./names.js";
 import { request } from "./request.js";
 import { tokenPicture } from "./tokenPicture.js";
@@ -110,6 +110,11 @@ function memberRow({ member: { wallet } }) {
   token.append(h("span", { class: "token-cell" }, picture.element, tokenId));
   const slot = h("p", { class: "quiet" });
   walletCell.append(shortHash(wallet, "", slot));
+  /** @type {(holders: readonly string[]) => void} */
+  const showHolder = syncList(holderCell, String, (holder) => ({
+    element: holder === "" ? h("span", {}, "–") : shortHash(holder, ""),
+    update: () => undefined,
+  }));
   const badge = h("span", { class: "badge" });
   role.append(badge);
   const showVerdict = attestationCell(attestation);
@@ -119,8 +124,7 @@ function memberRow({ member: { wallet } }) {
       setText(name, member.name);
       const standing = contractStatus(member, listed);
       setText(tokenId, `#${member.tokenId}`);
-      setText(holderCell, holder === "" ? "–" : abbreviate(holder));
-      setAttribute(holderCell, "title", holder);
+      showHolder([holder]);
       void picture.update({ tokenId: member.tokenId, standing });
       setText(slot, member.role === "pending" ? "" : `Slot ${member.slot} on the contract`);
       setAttribute(link, "href", webUrl(member.endpoint));

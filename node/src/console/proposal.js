@@ -1,9 +1,9 @@
 /** One proposal, and the way to vote on it. */
 
-import { query } from "./api.js";
+import { query, read } from "./api.js";
 import { describeCall } from "./describeCall.js";
 import { h, pairs, setAttribute, setText } from "./dom.js";
-import { duration, errorMessage, units } from "./format.js";
+import { duration, errorMessage, truncate, units } from "./format.js";
 import { sourceLink } from "./source.js";
 import { findRevertReason, hasWallet, sendByWallet } from "./wallet.js";
 
@@ -14,6 +14,7 @@ import { findRevertReason, hasWallet, sendByWallet } from "./wallet.js";
  * @typedef {{ call: string, fields?: object }} Step
  */
 
+const headingLengthMax = 120;
 /** @type {Record<string, string>} */
 const tones = {
   active: "lead",
@@ -67,8 +68,13 @@ const prepareTransaction = (id, { call, fields }) =>
 export function proposalView({ id, description, descriptionHash, isCut, proposer, calls }) {
   const phase = h("span", { class: "badge" });
   const name = `proposal-${id}`;
-  const title = h("h2", { id: name }, description.split("\n")[0] || "Without a description", " ");
-  title.append(phase);
+  const heading = truncate(description.split("\n")[0], headingLengthMax);
+  const title = h("h2", { id: name }, heading || "Without a description", " ", phase);
+  const reasons = h("blockquote");
+  /** @param {string} text */
+  const showReasons = (text) =>
+    setText(reasons, (text.startsWith(heading) ? text.slice(heading.length) : text).trim());
+  showReasons(description);
   const callList = h(
     "ul",
     { class: "does" },
@@ -78,9 +84,15 @@ export function proposalView({ id, description, descriptionHash, isCut, proposer
     "The members know only a part of this proposal: it may do more than is shown here.";
   const warning = descriptionHash === null ? h("p", { class: "problem" }, incompleteText) : null;
   const all = sourceLink(`api/v1/governance/proposals/${id}`, "the full proposal");
-  const rest = isCut
-    ? h("p", {}, "This page shows only the start of this long proposal. See ", all)
-    : null;
+  const cutText = "This page shows only the start of this long proposal. See ";
+  const rest = h("p", { hidden: !isCut }, cutText, all);
+  /** @param {Proposal} whole */
+  function showWhole(whole) {
+    showReasons(whole.description);
+    rest.hidden = !whole.isCut && JSON.stringify(whole.calls) === JSON.stringify(calls);
+  }
+  // The list of proposals has only the start of a long description.
+  if (isCut) read(`governance/proposals/${id}`).then(showWhole, () => undefined);
   const when = h("p");
   const votes = pairs(["For", "Against", "Abstain", "Quorum"]);
   const actions = proposalActions(id);
@@ -89,6 +101,7 @@ export function proposalView({ id, description, descriptionHash, isCut, proposer
   const parts = [
     h("div", { class: "head" }, title),
     callList,
+    reasons,
     warning,
     rest,
     when,
@@ -174,6 +187,7 @@ function proposalActions(id) {
 
   /** @param {Step} step */
   async function act(step) {
+    for (const button of buttons) button.disabled = true;
     try {
       setText(statusLine, "Waiting for your wallet…");
       await sendByWallet(
@@ -184,6 +198,7 @@ function proposalActions(id) {
     } catch (error) {
       setText(statusLine, errorMessage(error));
     }
+    for (const button of buttons) button.disabled = false;
   }
 
   return {

@@ -6,6 +6,7 @@
  * after a failover to another machine, the page acts as if signed out until the user has accepted that address.
  */
 
+import { confirmDialog } from "./confirmDialog.js";
 import { h, setText } from "./dom.js";
 import { request } from "./request.js";
 import { onSource, sourceOrigin } from "./source.js";
@@ -66,7 +67,15 @@ function checkSession() {
   request("v3/auth/status", { method: "POST", body: {}, credentials }).catch(() => undefined);
 }
 
-const signOut = () => endSession({ hasExpired: false });
+function signOut() {
+  const act = async () => endSession({ hasExpired: false });
+  // A view with unsaved text cancels this event.
+  if (dispatchEvent(new Event("beforeunload", { cancelable: true }))) return act();
+  const { element, confirm } = confirmDialog();
+  document.body.append(element);
+  const about = "The store's editor has text that is not saved.";
+  return confirm({ title: "Sign out?", about, yes: "Discard and sign out", act });
+}
 
 /** @param {typeof user} next */
 function setUser(next) {

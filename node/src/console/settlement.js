@@ -8,6 +8,7 @@ import { saveProof } from "./key.js";
 import { liveTable } from "./table.js";
 
 /** @import { Job, JobStats } from "../../browser/responses.ts" */
+/** @import { Unsettled } from "./market.js" */
 /** @import { Columns } from "./table.js" */
 
 /** @param {Job} job */
@@ -20,7 +21,7 @@ function describeOutcome({ status, worker, isHalved }) {
 
 export function settlement() {
   const book = h("p", { class: "hash" });
-  const statusLine = h("p", { role: "status" });
+  const statusLine = h("p", { class: "hash", role: "status" });
   const table = liveTable({
     title: "To be settled",
     columns: /** @type {Columns<Job>} */ ({
@@ -32,8 +33,9 @@ export function settlement() {
     getKey: ({ id }) => id,
   });
   const none = h("p", { class: "quiet" }, "All decided jobs are settled.");
+  const rest = h("p", { class: "quiet" }, "More jobs are waiting. These are the oldest.");
   const title = h("h2", { id: "settlement" }, "Settlement");
-  const parts = [title, book, table.element, none, statusLine];
+  const parts = [title, book, table.element, none, rest, statusLine];
   const element = h("section", { "aria-labelledby": "settlement" }, ...parts);
 
   /** @param {Job} job */
@@ -46,17 +48,18 @@ export function settlement() {
 
   return {
     element,
-    /** @param {JobStats} stats */
-    async load({ jobs }) {
+    /**
+     * @param {JobStats} stats
+     * @param {Unsettled} unsettled
+     */
+    async load({ jobs }, { jobs: unsettled, isCut }) {
       element.hidden = jobs === 0;
-      /** @type {[Job[], Parameters<typeof describeContract>[0]]} */
-      const [unsettled, followed] = await Promise.all([
-        read("jobs?unsettled=true&consistency=local"),
-        read("events/sources/jobbook").catch((error) => error),
-      ]);
+      /** @type {Parameters<typeof describeContract>[0]} */
+      const followed = await read("events/sources/jobbook").catch((error) => error);
       setText(book, describeContract(followed));
       table.show(unsettled);
       none.hidden = unsettled.length > 0;
+      rest.hidden = !isCut;
     },
   };
 }

@@ -35,8 +35,9 @@ export function store() {
   const title = h("h1", { class: "plain" }, "Store");
   const owners = privateState();
   const grants = privateGrants();
-  const split = h("div", { class: "split" }, list.element, open.element);
-  const element = h("div", {}, title, split, owners.element, grants.element);
+  // The open key comes before the list, so that the keyboard reaches the search fields from it in a few steps.
+  const split = h("div", { class: "split" }, open.element, list.element);
+  const element = h("div", {}, title, list.tools, split, owners.element, grants.element);
   onSession(owners.load);
   let lastLeadership = "";
 
@@ -55,17 +56,17 @@ export function store() {
       loadLists();
       void open.retry();
     },
-    async open(key) {
+    open(key) {
       loadLists();
-      await open.show(key === "" ? null : fromPercent(key));
+      void open.show(key === "" ? null : fromPercent(key));
       // In a narrow window the open key is shown above the list.
-      if (key !== "") open.focus();
+      open.focus();
     },
   };
 }
 
 function keyList() {
-  const search = field({ label: "Prefix", hint: "All keys", action: "Browse", submit: restart });
+  const search = field({ label: "Prefix", hint: "All keys", action: "Browse", submit: browse });
   const keyField = field({
     label: "Key",
     hint: "New or existing",
@@ -83,13 +84,15 @@ function keyList() {
    */
   let pageStarts = [];
   let pageIndex = 0;
+  /** The prefix that was submitted. The search field may hold another one by now. */
+  let browsedPrefix = "";
 
   const load = serialize(showPage);
 
   async function showPage() {
     // The user may turn the page, or search again, before the response arrives.
     const [starts, index] = [pageStarts, pageIndex];
-    const prefix = encodeText(search.input.value);
+    const prefix = encodeText(browsedPrefix);
     starts[0] ??= prefix.length === 0 ? Uint8Array.of(0) : prefix;
     const ranges = keyRanges(prefix, starts[index]);
     const { kvs, totalKeys, problem } = isPrivate(prefix)
@@ -115,19 +118,21 @@ function keyList() {
     return load();
   }
 
-  function restart() {
+  /** @param {string} prefix */
+  function browse(prefix) {
+    browsedPrefix = prefix;
     pageStarts = [];
     pageIndex = 0;
     return load();
   }
 
-  onSession(restart);
+  onSession(() => browse(browsedPrefix));
   const heads = ["Key", "Value", "Revision"].map((text) => h("th", { scope: "col" }, text));
   const head = h("thead", {}, h("tr", {}, ...heads));
   const table = h("table", { class: "keys", "aria-label": "Keys" }, head, body);
   const tools = h("div", { class: "tools" }, search.element, keyField.element);
   const pagination = h("div", { class: "actions" }, back, next);
-  return { element: h("div", {}, tools, total, table, pagination), load };
+  return { element: h("div", {}, total, table, pagination), tools, load };
 }
 
 /** @param {string} name */

@@ -98,16 +98,19 @@ export function workerView() {
     /** @param {string} name */
     choose(name) {
       address = /^0x[0-9a-f]{40}$/.test(name) ? name : null;
-      element.hidden = address === null;
+      element.hidden = true;
     },
     focus: () => address !== null && title.focus(),
     async load() {
-      if (address === null) return;
+      const requested = address;
+      if (requested === null) return;
       /** @type {[JobWorker, ReputationChange[]]} */
       const [worker, changes] = await Promise.all([
         read(`workers/${address}`),
         read(`workers/${address}/reputation-history`),
       ]);
+      if (requested !== address) return;
+      element.hidden = false;
       setText(title, worker.address);
       const { reputation, contact, registeredMs } = worker;
       about.show([`${count(reputation)} of 1,000`, contact ?? "–", formatTime(registeredMs)]);
