@@ -138,6 +138,7 @@ services:
       DATA_DIR: "/data"
       LOG_DIR: ""
       DSTACK_SIMULATOR_ENDPOINT: ""
+      LOCAL_CLUSTER: ""
       # Makes the wallet this member's own: see docs/security/README.md.
       WALLET_SECRET: "/keys/wallet"
       TLS_CERT: ""

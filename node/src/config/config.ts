@@ -40,6 +40,7 @@ export type Config = {
   readonly peerEndpoint: string;
   /** Origins whose web pages may make changes, in addition to this node's own. */
   readonly corsOrigins: readonly string[];
+  readonly localCluster: string | undefined;
   /** Maximum requests per second from one caller; null for no rate limit. */
   readonly rateLimit: number | null;
   /** Addresses and networks, such as 10.0.0.0/8, whose `X-Forwarded-For` is trusted. */
@@ -285,6 +286,7 @@ function toConfig(variables: Variables): Config {
     confirmations: variables.CONFIRMATIONS,
     rootPassword: variables.ROOT_PASSWORD ?? null,
     corsOrigins: variables.CORS_ORIGINS,
+    localCluster: variables.LOCAL_CLUSTER,
     rateLimit: variables.RATE_LIMIT ?? null,
     etcdVersion: variables.REPORTED_ETCD_VERSION,
     trustedProxies: variables.TRUSTED_PROXIES,

@@ -867,6 +867,15 @@ export const variables = {
     setBy: "container",
     threat: threats.otherDirectory,
   },
+  LOCAL_CLUSTER: {
+    schema: text("options such as --data-dir /srv/cluster", (value) => value).optional(),
+    group: "clients",
+    description:
+      "The option that selects this local cluster in the commands that the console prints. `start` and Compose set it.",
+    whenUnset: "none, so those commands use the variables of a deployment",
+    setBy: "container",
+    threat: "Add its own words to the commands that users copy from the console.",
+  },
 } satisfies Record<string, Declaration>;
 
 export const declarations: readonly NamedDeclaration[] = Object.entries(variables).map(

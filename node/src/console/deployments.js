@@ -124,5 +124,10 @@ function contentView({ onChange }) {
 function setupHint(machines) {
   const reasons = [...new Set(machines.flatMap(({ reason }) => reason ?? []))];
   const reasonSuffix = reasons.length === 0 ? "" : `: ${reasons.join("; ")}`;
-  return `No member can run containers${reasonSuffix}. With Compose, run "docker compose -f compose.yaml -f compose/workloads.yaml up". Otherwise start the nodes with DOCKER_SOCKET=/var/run/docker.sock.`;
+  const [option, project] = document.body.dataset.localCluster?.split(" ") ?? [];
+  const remedy =
+    option === "--compose"
+      ? `Run this in the cluster's folder: docker compose -p ${project} -f compose.yaml -f compose/workloads.yaml up --wait`
+      : "Start the nodes with DOCKER_SOCKET=/var/run/docker.sock.";
+  return `No member can run containers${reasonSuffix}. ${remedy}`;
 }

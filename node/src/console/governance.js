@@ -21,13 +21,22 @@ const openPhases = new Set(["pending", "active", "succeeded", "queued"]);
 
 /** @returns {View} */
 export function governance() {
-  const empty = emptyHint();
+  const { localCluster } = document.body.dataset;
+  const voterOptions =
+    localCluster ?? '--governance "$GOVERNANCE" --rpc "$ETH_RPC_URL" --account operator';
+  const empty = commandHint(
+    "Governance is not set up for this cluster. This enables voting by token holders:",
+    [localCluster ?? `"$GOVERNANCE" --url ${location.origin} --rpc "$ETH_RPC_URL"`],
+  );
   const [summaryTiles, parameters] = [figures(), parameterTable()];
   const list = h("div");
-  const noProposalsNotice = h("p", { class: "quiet" }, "There are no proposals yet.");
+  const noProposalsNotice = commandHint(
+    "There are no proposals yet. Only staked tokens can vote, so stake some, and then propose a change:",
+    [`stake 100000 ${voterOptions}`, `propose SUSPECT_AFTER_MS=3000 --why "A slow network" ${voterOptions}`],
+  );
   const rest = h("p", { class: "quiet ways" });
   /** @type {(proposals: readonly Proposal[]) => void} */
-  const show = syncList(list, ({ id }) => id, proposalView);
+  const show = syncList(list, ({ id }) => id, (proposal) => proposalView(proposal, voterOptions));
   const content = h(
     "div",
     { hidden: "" },
@@ -67,10 +76,14 @@ function isActive(state) {
   return Object.values(state).every((part) => part !== null);
 }
 
-function emptyHint() {
-  const command = h("code", {}, "npx dstack-cluster governance");
-  const rest = " enables voting by token holders.";
-  return h("p", { hidden: "" }, "Governance is not set up for this cluster. ", command, rest);
+/**
+ * @param {string} text
+ * @param {readonly string[]} argumentLists one for each run of `governance`
+ */
+function commandHint(text, argumentLists) {
+  const commands = argumentLists.map((words) => `npx dstack-cluster governance ${words}`);
+  const block = h("pre", { class: "command" }, commands.join(" &&\n"));
+  return h("div", { hidden: "" }, h("p", {}, text), block);
 }
 
 function figures() {

@@ -184,7 +184,9 @@ export async function saveProof(key) {
     const url = URL.createObjectURL(await response.blob());
     h("a", { href: url, download: "proof.json" }).click();
     URL.revokeObjectURL(url);
-    return "Saved. To check it: dstack-cluster receipt proof.json";
+    // The user names a deployed cluster's contract, because the proof is to be checked without trusting this node.
+    const { localCluster = '--rpc "$ETH_RPC_URL" --contract "$CONTRACT"' } = document.body.dataset;
+    return `Saved. To check it, run this in its folder: npx dstack-cluster receipt proof.json ${localCluster}`;
   } catch (error) {
     return errorMessage(error);
   }

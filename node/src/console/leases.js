@@ -145,7 +145,7 @@ function leaseView(reload) {
 
 /** @param {Lease | null} lease null if the id is invalid */
 function explainAbsence(lease) {
-  if (lease === null) return 'Expected up to 16 hex digits, as "etcdctl lease list" prints them.';
+  if (lease === null) return "Expected a lease's ID, which has up to 16 hex digits.";
   if (lease.time === "ended") return "This lease has ended, or has never existed.";
   return lease.time === "denied" ? "Permission denied for this user." : "";
 }

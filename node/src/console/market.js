@@ -24,7 +24,10 @@ const unsettledMax = 50;
 
 /** @returns {View} */
 export function market() {
-  const empty = emptyHint();
+  // Commands send the user's token, so they name the address that the user chose, even after a failover.
+  const deployed = `--url ${location.origin} --rpc "$ETH_RPC_URL" --contract "$CONTRACT"`;
+  const clusterOptions = document.body.dataset.localCluster ?? deployed;
+  const empty = emptyHint(clusterOptions);
   const summaryTiles = figures();
   const detailViews = [jobView(), workerView()];
   const jobs = jobList({ onChoice: () => page.open() });
@@ -37,7 +40,7 @@ export function market() {
     placement(),
     scheduleList(),
     workers,
-    settlement(),
+    settlement(clusterOptions),
   ];
 
   async function refresh() {
@@ -95,10 +98,18 @@ function watchJobs() {
   };
 }
 
-function emptyHint() {
-  const command = h("code", {}, "npm run demo -- work");
-  const rest = " creates a job, runs it on a worker, and settles its reward.";
-  return h("p", { hidden: "" }, "There are no jobs yet. ", command, rest);
+/** @param {string} clusterOptions */
+function emptyHint(clusterOptions) {
+  const commands = [
+    "job post --module scripts/commands/demo/words.wasm --input README.md --reward 0.0001",
+    "work --wasm --jobs 1",
+    "job confirm c1",
+    "job settle c1",
+  ].map((words) => `npx dstack-cluster ${words} ${clusterOptions}`);
+  const text =
+    "There are no jobs yet. Run this in a clone of dstack-cluster to post a job, work on it, and pay its reward:";
+  const block = h("pre", { class: "command" }, commands.join(" &&\n"));
+  return h("div", { hidden: "" }, h("p", {}, text), block);
 }
 
 /**

@@ -19,7 +19,7 @@ export function describePermissions(role, permissions) {
   );
   if (role === "private")
     return ["its app's private state, if the contract grants the role", ...lines];
-  if (permissions === null) return ['none: create the role with "etcdctl role add"'];
+  if (permissions === null) return ["none, because the store has no such role"];
   return lines.length === 0 ? ["none"] : lines;
 }
 

@@ -74,7 +74,7 @@ export function describeRecord({ isKept, upgrade, isRestored, present, grants })
       `The record began with an upgrade on ${formatDate(upgrade.timeMs)}, so earlier grants may be missing.`,
     isRestored &&
       "Private state came from a backup, so grants of the earlier cluster may be missing.",
-    '"dstack-cluster verify" also searches the chain.',
+    'The command "verify" also searches the chain.',
   ];
   return sentences.filter((sentence) => sentence !== false).join(" ");
 }

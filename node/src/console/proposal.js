@@ -63,9 +63,10 @@ const prepareTransaction = (id, { call, fields }) =>
 
 /**
  * @param {Proposal} proposal
+ * @param {string} voterOptions select the governance and the signer on the command line
  * @returns {Component<Proposal>}
  */
-export function proposalView({ id, description, descriptionHash, isCut, proposer, calls }) {
+export function proposalView({ id, description, descriptionHash, isCut, proposer, calls }, voterOptions) {
   const phase = h("span", { class: "badge" });
   const name = `proposal-${id}`;
   const heading = truncate(description.split("\n")[0], headingLengthMax);
@@ -95,7 +96,7 @@ export function proposalView({ id, description, descriptionHash, isCut, proposer
   if (isCut) read(`governance/proposals/${id}`).then(showWhole, () => undefined);
   const when = h("p");
   const votes = pairs(["For", "Against", "Abstain", "Quorum"]);
-  const actions = proposalActions(id);
+  const actions = proposalActions(id, voterOptions);
   const simulation = executionCheck(id);
   const about = h("p", { class: "quiet hash" }, `Proposed by ${proposer}, as ${id}`);
   const parts = [
@@ -174,14 +175,17 @@ function executionCheck(id) {
   };
 }
 
-/** @param {string} id */
-function proposalActions(id) {
+/**
+ * @param {string} id
+ * @param {string} voterOptions
+ */
+function proposalActions(id, voterOptions) {
   const statusLine = h("p", { role: "status" });
   const buttons = steps.map((step) =>
     h("button", { type: "button", click: () => act(step) }, step.text),
   );
-  const command = h("code");
-  const commandLineHint = h("p", {}, "This browser has no wallet. Use the command line: ", command);
+  const command = h("pre", { class: "command" });
+  const commandLineHint = h("div", {}, "This browser has no wallet. Use the command line:", command);
   const tools = h("div", { class: "tools" }, ...buttons);
   const element = h("div", { class: "vote" }, tools, commandLineHint, statusLine);
 
@@ -212,7 +216,7 @@ function proposalActions(id) {
         buttons[index].hidden = !isAvailable(proposal, now);
       element.hidden = buttons.every(({ hidden }) => hidden);
       const subcommand = isOpen(proposal) ? `vote ${id} for` : `carry ${id}`;
-      setText(command, `npx dstack-cluster governance ${subcommand}`);
+      setText(command, `npx dstack-cluster governance ${subcommand} ${voterOptions}`);
       tools.hidden = !hasWallet();
       commandLineHint.hidden = hasWallet();
     },

@@ -19,7 +19,9 @@ function describeOutcome({ status, worker, isHalved }) {
     : "refunds its creator";
 }
 
-export function settlement() {
+/** @param {string} clusterOptions select this cluster on the command line */
+export function settlement(clusterOptions) {
+  const command = h("pre", { class: "command" });
   const book = h("p", { class: "hash" });
   const statusLine = h("p", { class: "hash", role: "status" });
   const table = liveTable({
@@ -35,7 +37,7 @@ export function settlement() {
   const none = h("p", { class: "quiet" }, "All decided jobs are settled.");
   const rest = h("p", { class: "quiet" }, "More jobs are waiting. These are the oldest.");
   const title = h("h2", { id: "settlement" }, "Settlement");
-  const parts = [title, book, table.element, none, rest, statusLine];
+  const parts = [title, book, command, table.element, none, rest, statusLine];
   const element = h("section", { "aria-labelledby": "settlement" }, ...parts);
 
   /** @param {Job} job */
@@ -57,6 +59,8 @@ export function settlement() {
       /** @type {Parameters<typeof describeContract>[0]} */
       const followed = await read("events/sources/jobbook").catch((error) => error);
       setText(book, describeContract(followed));
+      const id = unsettled.at(0)?.id;
+      setText(command, id ? `npx dstack-cluster job settle ${id} ${clusterOptions}` : "");
       table.show(unsettled);
       none.hidden = unsettled.length > 0;
       rest.hidden = !isCut;
@@ -70,5 +74,5 @@ function describeContract({ address, status, message }) {
     return `The paying contract cannot be shown: ${message}`;
   return address === undefined
     ? "This cluster follows no contract named jobbook, so jobs have no rewards."
-    : `The contract ${address} pays when anyone submits the proof: run dstack-cluster job settle.`;
+    : `The contract ${address} pays when anyone submits the proof.`;
 }

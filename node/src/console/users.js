@@ -170,7 +170,7 @@ function nullIfMissing(error) {
  */
 function describeState(isEnabled, isComplete) {
   if (!isEnabled)
-    return 'Permissions are off: anyone who can reach a node has full access. These roles apply after "etcdctl auth enable".';
+    return "Permissions are off: anyone who can reach a node has full access. These roles apply once permissions are on.";
   return isComplete ? "Permissions are on." : "Permissions are on. Only root sees the other users.";
 }
 

@@ -74,6 +74,7 @@ export async function serveClients(
     publicPort:
       routes.length + sites.length === 0 ? undefined : { port: config.publicPort, routes },
     origins: config.corsOrigins,
+    localCluster: config.localCluster,
     sites,
     rateLimit: config.rateLimit,
     trustedProxies: config.trustedProxies,

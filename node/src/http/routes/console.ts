@@ -5,10 +5,12 @@
  * the members' streams and responses.
  */
 import { readFileSync } from "node:fs";
+import { html } from "hono/html";
 import { quoted } from "../../errors.ts";
 import type { NodeApi } from "../../runtime/nodeApi.ts";
 import { RequestError } from "../message/problem.ts";
 import type { HttpResponse } from "../message/response.ts";
+import type { AppOptions } from "./endpoint.ts";
 
 /** Listed one by one: a release contains the listed files, and no others are ever served. */
 const files = {
@@ -102,7 +104,7 @@ export function wantsPage(accept = ""): boolean {
 
 /** @param isThroughConnect the page then stays with `connect`, and never fails over to an unverified address */
 export function consolePageResponse(
-  service: Pick<NodeApi, "live">,
+  { service, localCluster }: Pick<AppOptions, "service" | "localCluster">,
   isThroughConnect = false,
 ): HttpResponse {
   const page = consoleFileResponse("index.html");
@@ -112,9 +114,11 @@ export function consolePageResponse(
     "referrer-policy": "no-referrer",
     vary: "accept",
   };
-  const body = isThroughConnect
-    ? page.body.replace("<body>", "<body data-through-connect>")
-    : page.body;
+  const attributes = [
+    isThroughConnect ? " data-through-connect" : "",
+    localCluster === undefined ? "" : html` data-local-cluster="${localCluster}"`,
+  ];
+  const body = page.body.replace("<body>", () => `<body${attributes.join("")}>`);
   return { ...page, headers, body };
 }
 

@@ -265,11 +265,11 @@ function consoleFile(_dependencies: RouteDependencies, context: Context): HttpRe
   return consoleFileResponse(context.req.param("file") ?? "");
 }
 
-function list({ service, endpoints }: RouteDependencies, context: Context): HttpResponse {
+function list(dependencies: RouteDependencies, context: Context): HttpResponse {
   if (wantsPage(context.req.header("accept"))) {
     const tunnel = findTunnel(getConnection(context.env?.incoming?.socket));
-    return consolePageResponse(service, tunnel !== null);
+    return consolePageResponse(dependencies, tunnel !== null);
   }
-  const rows = endpoints.map(({ method, path, about }) => ({ method, path, about }));
+  const rows = dependencies.endpoints.map(({ method, path, about }) => ({ method, path, about }));
   return jsonResponse({ endpoints: rows });
 }
