@@ -98,7 +98,7 @@ function keyPane(key, { confirm, onChange }) {
   function load() {
     return form.run("Loading…", async () => {
       if (isPrivate(key)) return privateNotice;
-      present(await callEtcd("kv/range", { key: toBase64(key) }));
+      present(await callEtcd("kv/range", { key: toBase64(key) }), !form.isEdited());
       return "";
     });
   }
@@ -112,18 +112,20 @@ function keyPane(key, { confirm, onChange }) {
     return form.run("Writing…", async () => {
       const range = await replace(key, stored, operation);
       if (range === null) return conflictNotice;
-      if (form.text() === sentText) form.discard();
-      present(range);
+      present(range, form.text() === sentText);
       onChange();
       return form.isEdited() ? "" : outcome;
     });
   }
 
-  /** @param {EtcdResponses["kv/range"]} range */
-  function present({ header, kvs = [] }) {
+  /**
+   * @param {EtcdResponses["kv/range"]} range
+   * @param {boolean} replacesText false keeps unsaved text in the editor
+   */
+  function present({ header, kvs = [] }, replacesText) {
     stored = kvs.at(0) ?? null;
     isLoaded = true;
-    form.present(stored);
+    form.present(stored, replacesText);
     void showHistory(Number(header.revision), firstVersionsMax);
   }
 
@@ -251,7 +253,6 @@ function keyForm(name, { save, remove, proof, reload }) {
     focus: () => title.focus(),
     text: () => value.value,
     isEdited: () => isEdited,
-    discard,
     /**
      * Runs one request at a time.
      *
@@ -267,12 +268,15 @@ function keyForm(name, { save, remove, proof, reload }) {
       isBusy = false;
       updateButtons();
     },
-    /** @param {KeyValue | null} next is shown in the editor, unless that has unsaved text */
-    present(next) {
+    /**
+     * @param {KeyValue | null} next
+     * @param {boolean} replacesText
+     */
+    present(next, replacesText) {
       stored = next;
       setText(state, describe(stored));
       for (const part of editor) part.hidden = false;
-      if (!isEdited) discard();
+      if (replacesText) discard();
     },
   };
 }

@@ -19,6 +19,6 @@ test.each([
 });
 
 test("a role that the store lacks is shown as missing, unless it is built in", () => {
-  expect(describePermissions("shop", null)).toEqual([expect.stringContaining("create the role")]);
+  expect(describePermissions("shop", null)).toEqual([expect.stringContaining("no such role")]);
   expect(describePermissions("private", null)).toEqual([expect.stringContaining("private state")]);
 });
