@@ -39,6 +39,8 @@ export type CallOptions<
   readonly body?: Body;
   /** Schema of the URL's query. Each parameter arrives as a string. */
   readonly query?: Query;
+  /** For a raw route, which parses its URL itself: the query's parameters in words, for readers of `/docs`. */
+  readonly parameters?: Readonly<Record<string, string>>;
   /** Schema of the response, for readers of `/docs`. Nothing checks it. */
   readonly returns?: z.ZodType;
   /** A one-line description for the API documentation. */

@@ -23,7 +23,7 @@ const files: Readonly<Record<string, { readonly type: string; readonly file: str
 
 /** The policy forbids inline scripts, so this line has its own file. */
 const initScript =
-  'SwaggerUIBundle({ url: "/openapi.json", dom_id: "#api", deepLinking: true, validatorUrl: "none" });';
+  'SwaggerUIBundle({ url: "/openapi.json", dom_id: "#api", deepLinking: true, filter: true, validatorUrl: "none" });';
 
 const policy = [
   "default-src 'none'",

@@ -176,31 +176,29 @@ function describeNodeRoute({
   body,
   type = jsonType,
 }: RouteDescription): OperationSchema {
-  const describeParameter = ([name, about]: [string, string]) => ({
-    name,
-    in: "query",
-    description: about,
-  });
   const properties = Object.entries(body ?? {}).map(([name, about]) => [
     name,
     { description: about },
   ]);
   const schema = { type: "object", properties: Object.fromEntries(properties) };
   return {
-    parameters: Object.entries(query).map((entry) => ({
-      ...describeParameter(entry),
-      schema: text,
-    })),
+    parameters: describeQuery(query),
     body: body === undefined ? null : { content: { [jsonType]: { schema } } },
     responses: { 200: { description: "Success.", content: { [type]: {} } } },
   };
+}
+
+function describeQuery(query: Texts): OperationSchema["parameters"] {
+  return Object.entries(query).map(([name, description]) => {
+    return { name, in: "query", description, schema: text };
+  });
 }
 
 function describeServiceCall(
   { method, path }: RouteDescription,
   { call }: NonNullable<RouteDescription["declared"]>,
 ): OperationSchema {
-  if (call.kind === "raw") return describeRawCall(method);
+  if (call.kind === "raw") return describeRawCall(method, call.options.parameters);
   const { query, body, returns, anchored } = call.options;
   const operation = ["paths", path, method.toLowerCase()];
   const querySchema = query === undefined ? {} : toJsonSchema(query, "input", operation);
@@ -227,9 +225,9 @@ function describeServiceCall(
 }
 
 /** Raw routes take and return bytes. Only the service knows more about them. */
-function describeRawCall(method: string): OperationSchema {
+function describeRawCall(method: string, query: Texts = {}): OperationSchema {
   return {
-    parameters: [],
+    parameters: describeQuery(query),
     body: method === "GET" ? null : { content: { "application/octet-stream": {} } },
     responses: {
       200: { description: "The content that the service serves.", content: { "*/*": {} } },

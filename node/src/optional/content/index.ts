@@ -62,6 +62,12 @@ export function createContentService(ipfsApiUrl: string | null) {
     repeatable: true,
     about:
       "stores the body as a file; ?copies=2&days=30; a job's creator or worker signs with by and signature",
+    parameters: {
+      copies: `how many members store it, by default ${copiesMin}`,
+      days: "how long it is kept, by default 30",
+      by: "the address of a job's creator or worker, who then needs no permission",
+      signature: "the signature of `by` for this file",
+    },
   };
   let incomingBytes = 0;
   content.raw("POST /api/v1/content", uploadOptions, async (request, context) => {

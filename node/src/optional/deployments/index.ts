@@ -86,7 +86,7 @@ export function createDeploymentsService(
     .answer((request, context) => handlePeerQuery(request, context, machine.socket))
     .raw(
       "GET /containers",
-      { about: "the replicas at this member; ?all=1 for all members" },
+      { about: "the replicas at this member; ?all=1 for all members", parameters: { all: "`1` lists those of all members" } },
       serveContainers,
     )
     .raw(
@@ -107,12 +107,12 @@ export function createDeploymentsService(
     )
     .raw(
       "GET /api/v1/deployments/:name/logs",
-      { about: "the most recent output of its replicas; ?tail=100&replica=ID" },
+      { about: "the most recent output of its replicas; ?tail=100&replica=ID", parameters: logParameters },
       serveLogs,
     )
     .raw(
       "GET /api/v1/deployments/:name/output",
-      { about: "one replica's output, to follow it; ?replica=ID&tail=100&after=UNTIL" },
+      { about: "one replica's output, to follow it; ?replica=ID&tail=100&after=UNTIL", parameters: outputParameters },
       serveOutput,
     )
     .raw(
@@ -127,11 +127,17 @@ export function createDeploymentsService(
     )
     .raw(
       "GET /api/v1/deployments/:name/evidence",
-      { about: "quotes in which the members attest to the replicas that they run; ?nonce=HEX" },
+      {
+        about: "quotes in which the members attest to the replicas that they run; ?nonce=HEX",
+        parameters: { nonce: "hex digits, to be included in the quotes" },
+      },
       serveEvidence,
     );
   return withQueries(withVolumes(withCommands(base, reconcileTimer, frontPorts), reconcileTimer));
 }
+
+const logParameters = { replica: "a replica's id", tail: "the number of lines, by default 100" };
+const outputParameters = { ...logParameters, after: "`until` of the last response" };
 
 type Base = Service<typeof deploymentTables>;
 

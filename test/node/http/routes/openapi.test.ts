@@ -49,6 +49,19 @@ test("the document lists exactly the routes that are served", async () => {
   expect(described).toContain("PUT /flags/{name}");
 });
 
+test("each query parameter that a summary names is declared", async () => {
+  type Operation = { readonly summary: string; readonly parameters?: readonly { name: string }[] };
+  const { paths } = await fetchDocument();
+  const operations = Object.values(paths).flatMap((path) => Object.values(path)) as Operation[];
+  const named = operations.flatMap(({ summary, parameters = [] }) =>
+    [...summary.matchAll(/[?&](\w+)/g)].map(([, name]) => {
+      return { summary, name, isDeclared: parameters.some((item) => item.name === name) };
+    }),
+  );
+  expect(named.map(({ name }) => name)).toContain("tail");
+  expect(named.filter(({ isDeclared }) => !isDeclared)).toEqual([]);
+});
+
 test("a command's OpenAPI entry describes its body, its idempotency key and the permission that it needs", async () => {
   const { paths } = await fetchDocument();
   const put = paths["/flags/{name}"]?.put;
