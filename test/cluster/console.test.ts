@@ -113,6 +113,9 @@ test("the overview shows each member's name, token and wallet, and that its quot
   await page.getByText(/^0x\w{40} holds 3 of the 3 members, which is a quorum\.$/).waitFor();
   const holders = await rows.locator('[data-name="Holder"]').allTextContents();
   expect(holders).toEqual(members.map(() => expect.stringMatching(/^0x/)));
+  const holder = rows.locator('[data-name="Holder"]').first();
+  await holder.locator("summary").click();
+  await holder.getByText(/^0x\w{40}$/).waitFor();
   // This rejects if the browser blocked a picture, or could not parse it.
   await page.evaluate("Promise.all([...document.images].map((image) => image.decode()))");
   await page.getByText("simulated TEE").waitFor();
@@ -332,6 +335,22 @@ test("the console reports a lost quorum and the unreachable members", async () =
   await Promise.all([first, second].map((position) => cluster.restart(position)));
 });
 
+test("the counter shows that it waits for a quorum, and its error ends with the outage", async () => {
+  const first = await leader();
+  const paused = [first, pickFollower(first)];
+  const page = await open(pickFollower(pickFollower(first)));
+  await page.getByRole("heading", { name: /leads/ }).waitFor();
+  await Promise.all(paused.map((position) => cluster.kill(position, "SIGSTOP")));
+  try {
+    await page.getByRole("button", { name: "Increment" }).click();
+    await page.getByText("Waiting for the members…").waitFor();
+    await page.locator(".counter .problem").waitFor(patience);
+  } finally {
+    await Promise.all(paused.map((position) => cluster.kill(position, "SIGCONT")));
+  }
+  await expect.poll(() => page.locator(".counter > p").allTextContents()).toEqual(["", ""]);
+});
+
 test("the console distinguishes a partitioned member from a cluster without a leader", async () => {
   const follower = pickFollower(await leader());
   const page = await open(follower);
@@ -502,7 +521,7 @@ test("the routes are folded by service, and can be searched", async () => {
 
 test("the console shows a job from its funding until its settlement by proof", async () => {
   const page = await open(0, "#jobs");
-  await page.getByText("npm run demo -- work").waitFor();
+  await page.getByText("There are no jobs yet").waitFor();
   await page.evaluate("globalThis.isSame = true");
   const { contract, chainId } = cluster.deployment;
   const { jobBook } = computeJobAddresses(contract);
@@ -550,6 +569,24 @@ test("the console shows a job from its funding until its settlement by proof", a
   await row.getByRole("link", { name: /^0x/ }).click();
   await page.getByRole("cell", { name: "confirmed, quality 90" }).waitFor();
   expect(await page.evaluate("globalThis.isSame")).toBe(true);
+});
+
+test("a confirmed job's reward is in escrow, and an unknown job or worker shows only an error", async () => {
+  const page = await open(0, "#jobs/c1");
+  await page.locator(".tile", { hasText: "In escrow" }).getByText("1 coin", { exact: true }).waitFor();
+  const opened = page.locator(".opened:visible");
+  const worker = await opened.getByRole("link", { name: /^0x/ }).first().getAttribute("href");
+  for (const [known, unknown] of [
+    ["#jobs/c1", "#jobs/c99"],
+    [worker, `#jobs/0x${"99".repeat(20)}`],
+  ]) {
+    await page.evaluate(`location.hash = '${known}'`);
+    await opened.waitFor();
+    await page.locator(".problem:visible").waitFor({ state: "detached" });
+    await page.evaluate(`location.hash = '${unknown}'`);
+    await page.locator(".problem:visible").waitFor();
+    expect(await opened.count()).toBe(0);
+  }
 });
 
 test("a vote is cast by the browser's wallet, and counted", async () => {
@@ -604,7 +641,7 @@ test("a vote is cast by the browser's wallet, and counted", async () => {
 
 test("the Deployments tab shows a setup hint if no member has Docker", async () => {
   const page = await open(0, "#deployments");
-  await page.getByText(/^No member can run containers.*workloads\.yaml.* DOCKER_SOCKET=/).waitFor();
+  await page.getByText(/^No member can run containers.* DOCKER_SOCKET=/).waitFor();
   const view = page.locator("#main > div:visible");
   expect(await view.locator("h2:visible, table:visible, form:visible").count()).toBe(0);
 });
@@ -709,6 +746,18 @@ test("the console shows each user only what the user may read, and nothing after
   await page.getByRole("button", { name: "Sign out anna" }).click();
   await page.getByText("sign in to see leases").waitFor();
   expect(await page.getByRole("table").count()).toBe(0);
+});
+
+test("signing out asks first if the editor has unsaved text", async () => {
+  const page = await open(0, "#store/shop%2Fanna");
+  await page.getByRole("button", { name: "Sign in" }).click();
+  await page.locator("dialog").getByLabel("User").fill("anna");
+  await page.getByLabel("Password").fill("secret");
+  await page.keyboard.press("Enter");
+  await page.getByLabel("Value").fill("unsaved");
+  await page.getByRole("button", { name: "Sign out anna" }).click();
+  await page.getByRole("button", { name: "Discard and sign out" }).click();
+  await page.getByText("sign in to see the store").first().waitFor();
 });
 
 test.each(["a sign-out", "the end of the session"])(

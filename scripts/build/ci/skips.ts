@@ -40,11 +40,10 @@ const withoutVectors: readonly AllowedSkip[] = [
   { path: "test/node/tee/quote/chainOfTrust.test.ts", title: /^a real quote/, reason: noVectors },
 ];
 
+const noQuotes = "DSTACK_QUOTES is not set, and those quotes are not part of this project";
 const withoutQuotes: readonly AllowedSkip[] = [
-  {
-    path: "test/node/tee/quote/realQuotes.test.ts",
-    reason: "DSTACK_QUOTES is not set, and those quotes are not part of this project",
-  },
+  { path: "test/node/tee/quote/realQuotes.test.ts", reason: noQuotes },
+  { path: "test/cluster/consolePanes.test.ts", title: /^a real quote/, reason: noQuotes },
 ];
 
 const withoutRecordings: readonly AllowedSkip[] = [

@@ -162,6 +162,29 @@ test("a failing replica shows its reason and its logs", async () => {
   await section(failing).getByRole("region").getByText("no database").waitFor();
 });
 
+test("a double click deploys once, and the logs follow each running replica", async () => {
+  const name = unique("ticker");
+  const script = String.raw`$| = 1; for (1 .. 600) { print "\e[32m<b>tick $_</b>\e[0m\n"; sleep 1 }`;
+  const form = page.getByRole("form", { name: "Deploy" });
+  await form.getByLabel("Image").fill(image);
+  await form.getByLabel("Replicas").fill("2");
+  await form.getByText("More, as JSON").click();
+  await form.getByLabel("POST /deploy").fill(JSON.stringify({ name, resources, command: ["perl", "-e", script] }));
+  await form.getByRole("button", { name: "Deploy" }).dblclick();
+  await section(name).getByText("2 of 2 healthy").waitFor();
+  expect(await page.getByRole("dialog").count()).toBe(0);
+  await section(name).getByText("Recent logs").click();
+  const logs = page.getByRole("region", { name: `Logs of ${name}` });
+  const countLines = async () => {
+    const replicas = ((await logs.textContent()) ?? "").split(/^==> .* at node\d <==$/m).slice(1);
+    return replicas.map((text) => text.match(/^<b>tick \d+<\/b>$/gm)?.length ?? 0);
+  };
+  await expect.poll(countLines, patience).toHaveLength(2);
+  const most = Math.max(...(await countLines()));
+  await expect.poll(async () => Math.min(...(await countLines())), patience).toBeGreaterThan(most);
+  await members.ask("DELETE", `/api/v1/deployments/${name}`);
+});
+
 test("a finished task shows as done, and an unhealthy replica shows its reason", async () => {
   const [task, deaf] = [unique("task"), unique("deaf")];
   await deploy(1, { name: task, command: ["true"], policy: { restart: "never" } });

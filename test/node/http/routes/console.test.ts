@@ -7,13 +7,15 @@ import {
   wantsPage,
 } from "../../../../node/src/http/routes/console.ts";
 import type { LiveReport } from "../../../../node/src/runtime/api/liveReport.ts";
+import { fixture } from "../fixture.ts";
 
 const folder = join(import.meta.dirname, "../../../../node/src/console");
 const names = globSync("*", { cwd: folder });
 
 const renderPage = (...endpoints: readonly string[]) => {
   const members = endpoints.map((endpoint) => ({ endpoint }));
-  return consolePageResponse({ live: () => ({ members }) as unknown as LiveReport });
+  const live = () => ({ members }) as unknown as LiveReport;
+  return consolePageResponse({ service: fixture({ live }).service });
 };
 const connectSources = (response: ReturnType<typeof renderPage>) =>
   /connect-src ([^;]*)/.exec(response.headers["content-security-policy"] ?? "")?.[1];
@@ -31,6 +33,13 @@ test("the console page may connect only to the members' origins, whatever their 
   );
   const hostile = ["javascript:alert(1)", "https://c.example; script-src *", "no url", "data:,x"];
   expect(connectSources(renderPage(...hostile))).toBe("'self'");
+});
+
+test("the option that selects a local cluster reaches the page as text", () => {
+  const localCluster = `--data-dir '/a"><b>$&'`;
+  expect(consolePageResponse({ ...fixture(), localCluster }).body).toContain(
+    '<body data-local-cluster="--data-dir &#39;/a&quot;&gt;&lt;b&gt;$&amp;&#39;">',
+  );
 });
 
 test("every file of the console is served, and loads only other files of the console", () => {

@@ -1,29 +1,16 @@
-/**
- * Quotes from real TDX machines. They are not part of the project, so these tests run only if DSTACK_QUOTES names a
- * folder with unchanged copies of them:
- *
- * - `dcap-qvl/`: from `sample/` of Phala-Network/dcap-qvl
- * - `near-mpc/`: from `crates/test-utils/assets/` of near/mpc
- * - `dstack/`: from `dstack/verifier/fixtures/` of Dstack-TEE/dstack
- * - `go-tdx-guest/`: from `testing/testdata/` of google/go-tdx-guest
- */
+/** The checks of a quote, on quotes from real TDX machines. */
 import { hash } from "node:crypto";
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { Quote as LibraryQuote } from "@phala/dcap-qvl";
 import { describe, expect, test } from "vitest";
 import { compareOs, toOsRegisters } from "../../../../node/src/tee/appOs.ts";
 import { machineChecks, platformChecks } from "../../../../node/src/tee/appraise.ts";
 import {
-  type Collateral,
   checkCollateral,
-  collateralSchema,
 } from "../../../../node/src/tee/collateral/collateral.ts";
 import { readEventLog } from "../../../../node/src/tee/eventLog.ts";
 import {
   expectPck,
   readRoot,
-  verifyChainOfTrust,
 } from "../../../../node/src/tee/quote/chainOfTrust.ts";
 import { intelRoot } from "../../../../node/src/tee/quote/intelRoot.ts";
 import { readPck } from "../../../../node/src/tee/quote/pck.ts";
@@ -31,42 +18,18 @@ import { parseQuote } from "../../../../node/src/tee/quote/quote.ts";
 import { verifySignatures } from "../../../../node/src/tee/quote/quoteSignatures.ts";
 import { platformState } from "../../../../node/src/tee/quote/tcbLevels.ts";
 import { catchFault } from "../../../support/faults.ts";
+import { hasQuotes, readCollateral, readJson, readQuote, verify } from "../../../support/realQuotes.ts";
 import { goodEvidence, goodReference } from "../evidence.ts";
 
-const { DSTACK_QUOTES: folder = "" } = process.env;
 const root = readRoot(Buffer.from(intelRoot));
-const readJson = (file: string) => JSON.parse(readFileSync(join(folder, file), "utf8"));
 const toHex = (bytes: Uint8Array | undefined) => bytes && Buffer.from(bytes).toString("hex");
-
-/** The files hold raw bytes, a JSON array of bytes, or the response to GetQuote. */
-function readQuote(file: string): Buffer {
-  if (!file.endsWith(".json")) return readFileSync(join(folder, file));
-  const json = readJson(file);
-  return Array.isArray(json) ? Buffer.from(json) : Buffer.from(json.quote, "hex");
-}
-
-function readCollateral(file: string): Collateral {
-  const json = readJson(file);
-  const toSnakeCase = (name: string) => name.replace(/[A-Z]/g, "_$&").toLowerCase();
-  const fields = Object.keys(collateralSchema.shape).map((name) => [name, json[toSnakeCase(name)]]);
-  return collateralSchema.parse(Object.fromEntries(fields));
-}
-
-function verify(quoteFile: string, collateralFile: string, at: string) {
-  return verifyChainOfTrust({
-    quote: readQuote(quoteFile).toString("hex"),
-    collateral: readCollateral(collateralFile),
-    root: intelRoot,
-    atMs: Date.parse(at),
-  });
-}
 
 function listFailedPlatformChecks(quoteFile: string, eventLog: string): readonly string[] {
   const evidence = { quote: parseQuote(readQuote(quoteFile)), log: readEventLog(eventLog) };
   return platformChecks(evidence).flatMap(({ name, ok }) => (ok ? [] : name));
 }
 
-describe.skipIf(folder === "")("a quote from a real machine", () => {
+describe.skipIf(!hasQuotes)("a quote from a real machine", () => {
   test.each([
     "dcap-qvl/tdx_quote",
     "dcap-qvl/tdx_quote_outdated",
@@ -178,7 +141,7 @@ describe.skipIf(folder === "")("a quote from a real machine", () => {
   });
 });
 
-describe.skipIf(folder === "")("the OS of a real machine", () => {
+describe.skipIf(!hasQuotes)("the OS of a real machine", () => {
   const lite = "dstack/tdx-lite-getquote.json";
 
   test("three different images differ in every register that is compared", () => {
