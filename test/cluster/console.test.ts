@@ -573,7 +573,10 @@ test("the console shows a job from its funding until its settlement by proof", a
 
 test("a confirmed job's reward is in escrow, and an unknown job or worker shows only an error", async () => {
   const page = await open(0, "#jobs/c1");
-  await page.locator(".tile", { hasText: "In escrow" }).getByText("1 coin", { exact: true }).waitFor();
+  await page
+    .locator(".tile", { hasText: "In escrow" })
+    .getByText("1 coin", { exact: true })
+    .waitFor();
   const opened = page.locator(".opened:visible");
   const worker = await opened.getByRole("link", { name: /^0x/ }).first().getAttribute("href");
   for (const [known, unknown] of [

@@ -74,7 +74,8 @@ describe.skipIf(noBrowser !== null).each(["local", "deployed"])("a %s cluster", 
     return (await promisify(execFile)("bash", ["-c", `${prelude}\n${commands}`], options)).stdout;
   }
   const visit = (view: string) => page.goto(`${cluster.nodes[0]?.url}/#${view}`);
-  const readCommand = (hasText: string) => page.locator(".command:visible", { hasText }).innerText();
+  const readCommand = (hasText: string) =>
+    page.locator(".command:visible", { hasText }).innerText();
 
   test("the Jobs tab's commands post a job, run it, and pay for it", async () => {
     await visit("jobs");

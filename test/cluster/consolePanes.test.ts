@@ -2,7 +2,7 @@
 import type { Browser, Page, Route } from "playwright-core";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
-import type { LiveReport, MemberStatus } from "../../node/src/runtime/nodeApi.ts";
+import type { LiveReport } from "../../node/src/runtime/nodeApi.ts";
 import { developmentAccount } from "../../scripts/contracts/deploymentBook.ts";
 import { findAccessibilityViolations, launchBrowser, noBrowser } from "../support/browser.ts";
 import { useCluster } from "../support/cluster.ts";
@@ -10,7 +10,7 @@ import { runInProcess } from "../support/inProcess.ts";
 import { patienceMs } from "../support/patience.ts";
 import { hasQuotes, verify } from "../support/realQuotes.ts";
 
-const cluster = useCluster();
+const cluster = useCluster({ nodeCount: 1 });
 let browser: Browser;
 let page: Page;
 
@@ -152,40 +152,47 @@ test("the API's documentation can be filtered by service", async () => {
     .toEqual(["/increment", "/counter"]);
 });
 
-// No real quote names a wallet of this cluster. So the node's verifier judges the quotes here, and its verdicts replace
-// those in the members' reports.
-test.skipIf(!hasQuotes)("a real quote is shown as verified, or as refused with the reason", async () => {
-  const judge = (name: string, at: string) =>
-    verify(`dcap-qvl/${name}`, `dcap-qvl/${name}_collateral.json`, at);
-  const { tcbStatus } = await judge("tdx_quote", "2025-06-19T11:32:27Z");
-  const reason = await judge("tdx_quote_outdated", "2026-02-18T11:58:51Z").then(
-    () => expect.unreachable(),
-    (error: Error) => error.message,
-  );
-  function withVerdict(member: MemberStatus): MemberStatus {
-    if (member.attestation !== "verified" || member.attested === undefined) return member;
-    return member.name === "node3"
-      ? { ...member, attestation: "refused", attested: { reason, agoMs: 0 } }
-      : { ...member, attested: { ...member.attested, tcbStatus } };
-  }
-  function rewrite(text: string): string {
-    const { status, members, ...rest } = JSON.parse(text) as LiveReport;
-    const realStatus = { ...status, attestationRoot: "intel" };
-    return JSON.stringify({ ...rest, status: realStatus, members: members?.map(withVerdict) });
-  }
-  await page.route("**/ws/metrics*", (route) => route.abort());
-  await page.routeWebSocket("**/ws/metrics", (socket) =>
-    socket.connectToServer().onMessage((message) => socket.send(rewrite(String(message)))),
-  );
-  await visit("");
-  const cells = page.locator('[data-name="Attestation"]');
-  await cells.nth(1).getByText("verified, UpToDate").click();
-  await cells.nth(1).getByText("Accepted by node1").waitFor();
-  await cells.nth(2).getByText("refused by node1").click();
-  await cells.nth(2).getByText(reason).waitFor();
-  await page.getByText(`The quote of node3 is refused: ${reason}`).waitFor();
-  expect(await page.getByText(/simulated/).filter({ visible: true }).count()).toBe(0);
-});
+// No real quote names a wallet of this cluster. So the node's verifier judges the quotes here, and two members with its
+// verdicts are added to the node's report.
+test.skipIf(!hasQuotes)(
+  "a real quote is shown as verified, or as refused with the reason",
+  async () => {
+    const judge = (name: string, at: string) =>
+      verify(`dcap-qvl/${name}`, `dcap-qvl/${name}_collateral.json`, at);
+    const { tcbStatus } = await judge("tdx_quote", "2025-06-19T11:32:27Z");
+    const reason = await judge("tdx_quote_outdated", "2026-02-18T11:58:51Z").then(
+      () => expect.unreachable(),
+      (error: Error) => error.message,
+    );
+    const measured = { composeHash: "c0".repeat(32), osImageHash: null, deviceId: "d0".repeat(32) };
+const others = [
+  { name: "node2", attestation: "verified", attested: { ...measured, tcbStatus, agoMs: 0 } },
+  { name: "node3", attestation: "refused", attested: { reason, agoMs: 0 } },
+].map((other, index) => ({ ...other, role: "follower", slot: index + 1, wallet: `0x${String(index + 2).repeat(40)}` }));
+function rewrite(text: string): string {
+  const { status, members, ...rest } = JSON.parse(text) as LiveReport;
+  const all = members?.flatMap((own) => [own, ...others.map((other) => ({ ...own, ...other }))]);
+  return JSON.stringify({ ...rest, status: { ...status, attestationRoot: "intel" }, members: all });
+}
+await page.route("**/ws/metrics*", (route) => route.abort());
+    await page.routeWebSocket("**/ws/metrics", (socket) =>
+      socket.connectToServer().onMessage((message) => socket.send(rewrite(String(message)))),
+    );
+    await visit("");
+    const cells = page.locator('[data-name="Attestation"]');
+    await cells.nth(1).getByText("verified, UpToDate").click();
+    await cells.nth(1).getByText("Accepted by node1").waitFor();
+    await cells.nth(2).getByText("refused by node1").click();
+    await cells.nth(2).getByText(reason).waitFor();
+    await page.getByText(`The quote of node3 is refused: ${reason}`).waitFor();
+    expect(
+      await page
+        .getByText(/simulated/)
+        .filter({ visible: true })
+        .count(),
+    ).toBe(0);
+  },
+);
 
 /** As EIP-1193 says: `request` is a method, and it rejects with errors that have a code. */
 const walletScript = `globalThis.ethereum = new (class extends EventTarget {
@@ -204,7 +211,10 @@ test("a proposal shows its whole text, and a wallet's refusals leave the vote op
   await runInProcess(["governance", ...local]);
   // The vote stays open, however slow this machine is.
   await rpc.call("anvil_setBlockTimestampInterval", [1]);
-  for (const words of [["stake", "1000"], ["propose", "SUSPECT_AFTER_MS=3000", "--why", why]])
+  for (const words of [
+    ["stake", "1000"],
+    ["propose", "SUSPECT_AFTER_MS=3000", "--why", why],
+  ])
     await runInProcess(["governance", ...words, "--yes", ...local]);
   await rpc.call("anvil_mine", [2]);
 

@@ -32,11 +32,18 @@ export function governance() {
   const list = h("div");
   const noProposalsNotice = commandHint(
     "There are no proposals yet. Only staked tokens can vote, so stake some, and then propose a change:",
-    [`stake 100000 ${voterOptions}`, `propose SUSPECT_AFTER_MS=3000 --why "A slow network" ${voterOptions}`],
+    [
+      `stake 100000 ${voterOptions}`,
+      `propose SUSPECT_AFTER_MS=3000 --why "A slow network" ${voterOptions}`,
+    ],
   );
   const rest = h("p", { class: "quiet ways" });
   /** @type {(proposals: readonly Proposal[]) => void} */
-  const show = syncList(list, ({ id }) => id, (proposal) => proposalView(proposal, voterOptions));
+  const show = syncList(
+    list,
+    ({ id }) => id,
+    (proposal) => proposalView(proposal, voterOptions),
+  );
   const content = h(
     "div",
     { hidden: "" },

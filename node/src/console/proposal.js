@@ -66,7 +66,10 @@ const prepareTransaction = (id, { call, fields }) =>
  * @param {string} voterOptions select the governance and the signer on the command line
  * @returns {Component<Proposal>}
  */
-export function proposalView({ id, description, descriptionHash, isCut, proposer, calls }, voterOptions) {
+export function proposalView(
+  { id, description, descriptionHash, isCut, proposer, calls },
+  voterOptions,
+) {
   const phase = h("span", { class: "badge" });
   const name = `proposal-${id}`;
   const heading = truncate(description.split("\n")[0], headingLengthMax);
@@ -185,7 +188,12 @@ function proposalActions(id, voterOptions) {
     h("button", { type: "button", click: () => act(step) }, step.text),
   );
   const command = h("pre", { class: "command" });
-  const commandLineHint = h("div", {}, "This browser has no wallet. Use the command line:", command);
+  const commandLineHint = h(
+    "div",
+    {},
+    "This browser has no wallet. Use the command line:",
+    command,
+  );
   const tools = h("div", { class: "tools" }, ...buttons);
   const element = h("div", { class: "vote" }, tools, commandLineHint, statusLine);
 

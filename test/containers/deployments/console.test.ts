@@ -169,7 +169,9 @@ test("a double click deploys once, and the logs follow each running replica", as
   await form.getByLabel("Image").fill(image);
   await form.getByLabel("Replicas").fill("2");
   await form.getByText("More, as JSON").click();
-  await form.getByLabel("POST /deploy").fill(JSON.stringify({ name, resources, command: ["perl", "-e", script] }));
+  await form
+    .getByLabel("POST /deploy")
+    .fill(JSON.stringify({ name, resources, command: ["perl", "-e", script] }));
   await form.getByRole("button", { name: "Deploy" }).dblclick();
   await section(name).getByText("2 of 2 healthy").waitFor();
   expect(await page.getByRole("dialog").count()).toBe(0);

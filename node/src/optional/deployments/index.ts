@@ -86,7 +86,10 @@ export function createDeploymentsService(
     .answer((request, context) => handlePeerQuery(request, context, machine.socket))
     .raw(
       "GET /containers",
-      { about: "the replicas at this member; ?all=1 for all members", parameters: { all: "`1` lists those of all members" } },
+      {
+        about: "the replicas at this member; ?all=1 for all members",
+        parameters: { all: "`1` lists those of all members" },
+      },
       serveContainers,
     )
     .raw(
@@ -107,12 +110,18 @@ export function createDeploymentsService(
     )
     .raw(
       "GET /api/v1/deployments/:name/logs",
-      { about: "the most recent output of its replicas; ?tail=100&replica=ID", parameters: logParameters },
+      {
+        about: "the most recent output of its replicas; ?tail=100&replica=ID",
+        parameters: logParameters,
+      },
       serveLogs,
     )
     .raw(
       "GET /api/v1/deployments/:name/output",
-      { about: "one replica's output, to follow it; ?replica=ID&tail=100&after=UNTIL", parameters: outputParameters },
+      {
+        about: "one replica's output, to follow it; ?replica=ID&tail=100&after=UNTIL",
+        parameters: outputParameters,
+      },
       serveOutput,
     )
     .raw(

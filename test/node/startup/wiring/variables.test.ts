@@ -15,7 +15,13 @@ const guardingNothing: Readonly<Record<string, readonly VariableName[]>> = {
     "PEER_PORT",
   ],
   "the pace of the protocol": ["HEARTBEAT_MS", "VOTE_FALLBACK_MS"],
-  "reports, and the form of responses": ["LOG_LEVEL", "LOG_DIR", "LOCAL_CLUSTER", "SNAKE_CASE", "SHARED_PORTS_FILE"],
+  "reports, and the form of responses": [
+    "LOG_LEVEL",
+    "LOG_DIR",
+    "LOCAL_CLUSTER",
+    "SNAKE_CASE",
+    "SHARED_PORTS_FILE",
+  ],
   "where an optional feature finds another system": [
     "BACKUP_S3_STYLE",
     "DATABASE_URL",

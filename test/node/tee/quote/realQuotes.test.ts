@@ -4,21 +4,22 @@ import { Quote as LibraryQuote } from "@phala/dcap-qvl";
 import { describe, expect, test } from "vitest";
 import { compareOs, toOsRegisters } from "../../../../node/src/tee/appOs.ts";
 import { machineChecks, platformChecks } from "../../../../node/src/tee/appraise.ts";
-import {
-  checkCollateral,
-} from "../../../../node/src/tee/collateral/collateral.ts";
+import { checkCollateral } from "../../../../node/src/tee/collateral/collateral.ts";
 import { readEventLog } from "../../../../node/src/tee/eventLog.ts";
-import {
-  expectPck,
-  readRoot,
-} from "../../../../node/src/tee/quote/chainOfTrust.ts";
+import { expectPck, readRoot } from "../../../../node/src/tee/quote/chainOfTrust.ts";
 import { intelRoot } from "../../../../node/src/tee/quote/intelRoot.ts";
 import { readPck } from "../../../../node/src/tee/quote/pck.ts";
 import { parseQuote } from "../../../../node/src/tee/quote/quote.ts";
 import { verifySignatures } from "../../../../node/src/tee/quote/quoteSignatures.ts";
 import { platformState } from "../../../../node/src/tee/quote/tcbLevels.ts";
 import { catchFault } from "../../../support/faults.ts";
-import { hasQuotes, readCollateral, readJson, readQuote, verify } from "../../../support/realQuotes.ts";
+import {
+  hasQuotes,
+  readCollateral,
+  readJson,
+  readQuote,
+  verify,
+} from "../../../support/realQuotes.ts";
 import { goodEvidence, goodReference } from "../evidence.ts";
 
 const root = readRoot(Buffer.from(intelRoot));
