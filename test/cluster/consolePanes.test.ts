@@ -2,7 +2,7 @@
 import type { Browser, Page, Route } from "playwright-core";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
-import type { LiveReport } from "../../node/src/runtime/nodeApi.ts";
+import type { LiveReport } from "../../node/src/runtime/api/liveReport.ts";
 import { developmentAccount } from "../../scripts/contracts/deploymentBook.ts";
 import { findAccessibilityViolations, launchBrowser, noBrowser } from "../support/browser.ts";
 import { useCluster } from "../support/cluster.ts";
@@ -165,16 +165,28 @@ test.skipIf(!hasQuotes)(
       (error: Error) => error.message,
     );
     const measured = { composeHash: "c0".repeat(32), osImageHash: null, deviceId: "d0".repeat(32) };
-const others = [
-  { name: "node2", attestation: "verified", attested: { ...measured, tcbStatus, agoMs: 0 } },
-  { name: "node3", attestation: "refused", attested: { reason, agoMs: 0 } },
-].map((other, index) => ({ ...other, role: "follower", slot: index + 1, wallet: `0x${String(index + 2).repeat(40)}` }));
-function rewrite(text: string): string {
-  const { status, members, ...rest } = JSON.parse(text) as LiveReport;
-  const all = members?.flatMap((own) => [own, ...others.map((other) => ({ ...own, ...other }))]);
-  return JSON.stringify({ ...rest, status: { ...status, attestationRoot: "intel" }, members: all });
-}
-await page.route("**/ws/metrics*", (route) => route.abort());
+    const others = [
+      { name: "node2", attestation: "verified", attested: { ...measured, tcbStatus, agoMs: 0 } },
+      { name: "node3", attestation: "refused", attested: { reason, agoMs: 0 } },
+    ].map((other, index) => ({
+      ...other,
+      role: "follower",
+      slot: index + 1,
+      wallet: `0x${String(index + 2).repeat(40)}`,
+    }));
+    function rewrite(text: string): string {
+      const { status, members, ...rest } = JSON.parse(text) as LiveReport;
+      const all = members?.flatMap((own) => [
+        own,
+        ...others.map((other) => ({ ...own, ...other })),
+      ]);
+      return JSON.stringify({
+        ...rest,
+        status: { ...status, attestationRoot: "intel" },
+        members: all,
+      });
+    }
+    await page.route("**/ws/metrics*", (route) => route.abort());
     await page.routeWebSocket("**/ws/metrics", (socket) =>
       socket.connectToServer().onMessage((message) => socket.send(rewrite(String(message)))),
     );
