@@ -3,7 +3,7 @@ import type { Browser, Page, Route } from "playwright-core";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import type { LiveReport } from "../../node/src/runtime/api/liveReport.ts";
-import { developmentAccount } from "../../scripts/contracts/deploymentBook.ts";
+import { developmentAccount } from "../../scripts/contracts/outbox.ts";
 import { findAccessibilityViolations, launchBrowser, noBrowser } from "../support/browser.ts";
 import { useCluster } from "../support/cluster.ts";
 import { runInProcess } from "../support/inProcess.ts";
