@@ -61,16 +61,21 @@ export function endSession(state) {
 
 const checkEveryMs = 3_000;
 
-/** Some views send nothing while they are open. A hidden page sends nothing either, so its token can expire. */
+/** A view with unsaved text cancels this event. */
+const hasUnsavedText = () => !dispatchEvent(new Event("beforeunload", { cancelable: true }));
+
+/**
+ * Some views send nothing while they are open. A hidden page sends nothing either, so that its token can expire, unless
+ * the end of the session would discard unsaved text.
+ */
 function checkSession() {
-  if (userName() === null || document.hidden) return;
+  if (userName() === null || (document.hidden && !hasUnsavedText())) return;
   request("v3/auth/status", { method: "POST", body: {}, credentials }).catch(() => undefined);
 }
 
 function signOut() {
   const act = async () => endSession({ hasExpired: false });
-  // A view with unsaved text cancels this event.
-  if (dispatchEvent(new Event("beforeunload", { cancelable: true }))) return act();
+  if (!hasUnsavedText()) return act();
   const { element, confirm } = confirmDialog();
   document.body.append(element);
   const about = "The store's editor has text that is not saved.";
