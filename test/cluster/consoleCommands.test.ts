@@ -110,15 +110,22 @@ describe.skipIf(noBrowser !== null).each(["local", "deployed"])("a %s cluster", 
     const rpc = createRpcEndpoint(cluster.rpcUrl, 0, patienceMs);
     await visit("governance");
     await run(await readCommand("governance"));
-    // From here on only blocks take time, so the vote stays open on a slow machine.
+    // The vote stays open on a slow machine: the chain's clock is ahead, and moves only with its blocks.
+    await rpc.call("evm_increaseTime", [1_200]);
+    await rpc.call("evm_mine", []);
     await rpc.call("anvil_setBlockTimestampInterval", [1]);
     const stakeAndPropose = await readCommand("governance stake");
-    await run(stakeAndPropose);
-    await rpc.call("anvil_mine", [2]);
+    // A real chain has a new block by the time of the proposal. This one has a block only on demand.
+    const mine = `&& "${foundryProgram("cast")}" rpc evm_mine &&`;
+    await run(kind === "local" ? stakeAndPropose : stakeAndPropose.replace("&&", mine));
+    async function passSeconds(count: number): Promise<void> {
+      await rpc.call("anvil_mine", [count]);
+      // Members learn the chain's time with the next event.
+      await run(stakeAndPropose.replace(/ &&.*/s, ""));
+    }
+    await passSeconds(2);
     await run(await readCommand("governance vote"));
-    await rpc.call("anvil_mine", [60]);
-    // Members learn the chain's time with the next event.
-    await run(stakeAndPropose.replace(/ &&.*/s, ""));
+    await passSeconds(60);
     await run(await readCommand("governance carry"));
     await page.getByText("queued", { exact: true }).waitFor();
     await rpc.call("anvil_mine", [60]);

@@ -221,7 +221,9 @@ test("a proposal shows its whole text, and a wallet's refusals leave the vote op
   const local = ["--data-dir", cluster.layout.dataDir];
   const why = `A slow network\n\n${"It is slow at night. ".repeat(40)}\n\nSo let us wait longer.`;
   await runInProcess(["governance", ...local]);
-  // The vote stays open, however slow this machine is.
+  // The vote stays open, however slow this machine is: the chain's clock is ahead, and moves only with its blocks.
+  await rpc.call("evm_increaseTime", [1_200]);
+  await rpc.call("evm_mine", []);
   await rpc.call("anvil_setBlockTimestampInterval", [1]);
   for (const words of [
     ["stake", "1000"],
@@ -229,6 +231,8 @@ test("a proposal shows its whole text, and a wallet's refusals leave the vote op
   ])
     await runInProcess(["governance", ...words, "--yes", ...local]);
   await rpc.call("anvil_mine", [2]);
+  // Members learn the time with the next event.
+  await runInProcess(["governance", "stake", "1", "--yes", ...local]);
 
   type Call = { readonly method: string; readonly params?: readonly unknown[] };
   let overrides: Readonly<Record<string, object>> = {};
