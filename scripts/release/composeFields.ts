@@ -196,3 +196,18 @@ export function findFieldProblems(file: unknown): readonly string[] {
 export function describeIssues({ issues }: z.ZodError): readonly string[] {
   return issues.map(({ path, message }) => [path.join("."), message].filter(Boolean).join(": "));
 }
+
+/** The other services that a service names, each with the field that does. */
+export function listReferences(
+  service: Readonly<Record<string, unknown>>,
+): readonly (readonly [field: string, name: string])[] {
+  const { depends_on: needed } = service;
+  const names: string[] = Array.isArray(needed) ? needed : Object.keys(Object(needed));
+  return [
+    ...names.map((name) => ["depends_on", name] as const),
+    ...["pid", "ipc", "network_mode"].flatMap((field) => {
+      const [, name] = /^service:(.*)/.exec(`${service[field]}`) ?? [];
+      return name === undefined ? [] : [[field, name] as const];
+    }),
+  ];
+}

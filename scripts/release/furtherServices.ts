@@ -9,7 +9,7 @@ import { z } from "zod";
 import { decodeText, readBytes } from "../../node/src/lib/textFile.ts";
 import { UsageError } from "../lib/command.ts";
 import { describeError } from "../lib/failure.ts";
-import { describeIssues, findFieldProblems } from "./composeFields.ts";
+import { describeIssues, findFieldProblems, listReferences } from "./composeFields.ts";
 import { parseComposeYaml } from "./composeYaml.ts";
 import { isByDigest } from "./records.ts";
 
@@ -160,21 +160,6 @@ function findServiceProblems(
       .map((port) => `ports: ${port} is the node's, inside and outside; expected another`),
     ...volumes.flatMap((each) => findMountProblems(each, file)),
     ...Object.entries(service).flatMap(([field, value]) => findValueProblems(value, field)),
-  ];
-}
-
-/** The other services that a service names, each with the field that does. */
-function listReferences(
-  service: Readonly<Record<string, unknown>>,
-): readonly (readonly [field: string, name: string])[] {
-  const { depends_on: needed } = service;
-  const names: string[] = Array.isArray(needed) ? needed : Object.keys(Object(needed));
-  return [
-    ...names.map((name) => ["depends_on", name] as const),
-    ...["pid", "ipc"].flatMap((field) => {
-      const [, name] = /^service:(.*)/.exec(`${service[field]}`) ?? [];
-      return name === undefined ? [] : [[field, name] as const];
-    }),
   ];
 }
 

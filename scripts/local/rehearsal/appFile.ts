@@ -4,7 +4,8 @@ import { z } from "zod";
 import { readText, splitLines } from "../../../node/src/lib/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
 import { describeError } from "../../lib/failure.ts";
-import { findFieldProblems } from "../../release/composeFields.ts";
+import { findFieldProblems, listReferences } from "../../release/composeFields.ts";
+import { isByDigest } from "../../release/records.ts";
 import { findForeignUrl, splitOption } from "./foreignUrls.ts";
 import type { RunningRehearsal } from "./running.ts";
 
@@ -120,9 +121,14 @@ function findSidecar(text: string) {
     environment: sidecar.environment,
     problems: [
       ...findFieldProblems(file.data),
+      ...services.flatMap(([name, service]) =>
+        listReferences(service)
+          .filter(([, other]) => !Object.hasOwn(file.data.services, other))
+          .map(([field, other]) => `services.${name}.${field}: there is no service ${other}`),
+      ),
       ...open.map(
         (part) =>
-          `the compose hash does not cover ${part}, so the host could choose it: expected the value in the file, and an image as name@sha256:…`,
+          `the compose hash does not cover ${part}, so the host could choose it: expected the value in the file, and an image as name@sha256: with 64 hex digits`,
       ),
       ...(mountsAgent(sidecar, command)
         ? []
@@ -146,7 +152,7 @@ function mountsAgent({ volumes }: Service, command: readonly string[]): boolean 
 function listOpenFields(service: Service, isSidecar: boolean): readonly string[] {
   const variables = listVariables(isSidecar ? service.environment : []);
   return [
-    ...(hasVariable(service.image) || !`${service.image}`.includes("@sha256:") ? ["image"] : []),
+    ...(hasVariable(service.image) || !isByDigest(`${service.image}`) ? ["image"] : []),
     ...Object.entries(service).flatMap(([field, value]) =>
       fileFields.includes(field) || (codeFields.includes(field) && hasVariable(value)) ? field : [],
     ),

@@ -232,7 +232,7 @@ const startApp = coreStep("sidecar.md gives the app its first key", async () => 
   // The app has its own account with the providers, which can fail by itself.
   const ownUrls = (await run('echo "$RPC_URLS"')).split(",").map((url) => new URL(url).origin);
   await run(findBlock("build/sidecar", "cat > shop.yaml"));
-  await run(`sed -i.old "s|$RPC_URLS|${ownUrls.join()}|" shop.yaml`);
+  await run(`sed -i.old "s|$RPC_URLS|${ownUrls.join()}|; s|…|${"0".repeat(64)}|" shop.yaml`);
   expect(await run("cat shop.yaml")).toContain(`--rpc=${ownUrls.join()}\n`);
   const cvm = await bootApp();
   await cvm.terminal.waitFor(new RegExp(`workload ${cvm.appId} --role private`));

@@ -52,7 +52,7 @@ test("the rehearsal has printed one screen without a warning, and logged the res
 test("a Compose file is a new version of the same app, which waits for the grant that its sidecar prints", async () => {
   await run(`${cli} app shop --namespace -- ${callStore("put", { key, value })}`);
   await run(
-    `echo "services: { store: { image: store@sha256:00, volumes: [/run/dstack.sock:/run/dstack.sock], command: [--attest, --namespace, --contract=$CONTRACT, '--rpc=$RPC_URLS'] } }" >shop.yaml`,
+    `echo "services: { store: { image: store@sha256:${"0".repeat(64)}, volumes: [/run/dstack.sock:/run/dstack.sock], command: [--attest, --namespace, --contract=$CONTRACT, '--rpc=$RPC_URLS'] } }" >shop.yaml`,
   );
   const app = open(
     `${cli} app shop --compose shop.yaml -- ${callStore("range", { key })} 2>&1 | tee shop.log`,
@@ -68,7 +68,7 @@ test("a Compose file is a new version of the same app, which waits for the grant
 });
 
 test("an app does not boot a file whose image the host could choose", async () => {
-  await run("sed 's/store@sha256:00/$STORE_IMAGE/' shop.yaml >open.yaml");
+  await run("sed 's/store@sha256:0*/$STORE_IMAGE/' shop.yaml >open.yaml");
   await expect(run(`${cli} app shop --compose open.yaml -- true`)).rejects.toThrow(
     "the compose hash does not cover store's image",
   );

@@ -4,12 +4,13 @@ import { expect, test } from "vitest";
 import { readAppFile } from "../../../scripts/local/rehearsal/appFile.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 
+const digest = `sha256:${"0".repeat(64)}`;
 const socket = "/var/run/dstack.sock:/var/run/dstack.sock";
-const sound = `image: a@sha256:00, volumes: [${socket}]`;
+const sound = `image: a@${digest}, volumes: [${socket}]`;
 
 function read(services: string, rest = "") {
   const path = join(temporaryFolder(), "app.yaml");
-  writeFileSync(path, `services: { shop: { image: shop@sha256:00 }, ${services} }\n${rest}`);
+  writeFileSync(path, `services: { shop: { image: shop@${digest} }, ${services} }\n${rest}`);
   return readAppFile(path, { rpc: "http://127.0.0.1:464", basePort: 0 }, { RPC_KEYS: "mine" });
 }
 
@@ -67,12 +68,13 @@ test("$$ in the sidecar's command is a dollar sign", () => {
 });
 
 test.each([
-  ["environment: [RPC_KEYS, A=$$b] }, b: { image: b@sha256:00, environment: [TOKEN]", []],
+  [`environment: [RPC_KEYS, A=$$b] }, b: { image: b@${digest}, environment: [TOKEN]`, []],
   ["entrypoint: [$PROGRAM], environment: [NODE_OPTIONS]", ["a's entrypoint", "a's NODE_OPTIONS"]],
   ["}, b: { image: $IMAGE, command: $COMMAND", ["b's image", "b's command"]],
   ["}, b: { image: 'b:latest'", ["b's image"]],
+  ["}, b: { image: 'b@sha256:…'", ["b's image"]],
   [
-    "healthcheck: { test: $CHECK }, }, b: { image: b@sha256:00, volumes: ['$CODE:/app']",
+    `healthcheck: { test: $CHECK }, }, b: { image: b@${digest}, volumes: ['$CODE:/app']`,
     ["a's healthcheck", "b's volumes"],
   ],
   ["post_start: [{ command: $HOOK }], env_file: a.env", ["a's post_start", "a's env_file"]],
@@ -94,6 +96,7 @@ test("configs from outside the file, and included files, are refused", () => {
 test.each([
   ["enviroment: {}", "", "services.a: Compose does not know enviroment"],
   ["healthcheck: { tests: x }", "", "services.a.healthcheck: Compose does not know tests"],
+  ["network_mode: 'service:shpo'", "", "services.a.network_mode: there is no service shpo"],
   ["x-note: 1, network_mode: host", "volumse: {}", "Compose does not know volumse"],
 ])("a misspelt key is refused: %s %s", (fields, rest, problem) => {
   expect(listProblems(`a: { ${sound}, command: [--attest], ${fields} }`, rest)).toEqual([
@@ -110,7 +113,7 @@ test.each([
   ["[--attest]", "[]", false],
 ])("a sidecar with %s and the volumes %s reaches dstack: %s", (command, volumes, reaches) => {
   expect(
-    listProblems(`a: { image: a@sha256:00, command: ${command}, volumes: ${volumes} }`),
+    listProblems(`a: { image: a@${digest}, command: ${command}, volumes: ${volumes} }`),
   ).toEqual(reaches ? [] : [expect.stringContaining("without dstack's socket")]);
 });
 
