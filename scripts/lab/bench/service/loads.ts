@@ -136,7 +136,7 @@ export const serviceLoads = {
     open: async (target) => share(write(target, await connectPage(target))),
   },
   page: {
-    label: "pages of an index, whose growth is cubed",
+    label: "reads of 20 rows from an index",
     warmUpCount: 3_000,
     async open(target) {
       await fillIndexed(target);
