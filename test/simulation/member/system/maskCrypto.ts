@@ -2,7 +2,9 @@
  * Replaces `node:crypto` for the masks of files. Their keys decide nothing in a run, and some come from a batch that
  * outlives it, so they use none of the seed's numbers.
  */
-export { createCipheriv, hash } from "node:crypto";
+import crypto from "node:crypto";
+
+export const { createCipheriv, hash } = crypto;
 
 export function randomFillSync(bytes: Buffer): Buffer {
   return bytes.fill(1);

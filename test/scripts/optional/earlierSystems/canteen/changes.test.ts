@@ -40,7 +40,7 @@ test("a report does not differ from its copy on the chain, whose addresses have 
   expect(listChanges({ ...current, hosts }, current)).toEqual([]);
 });
 
-test("a listener that follows the events knows the containers of the latest report", () => {
+test("a listener that follows the events knows the containers of the latest report", async () => {
   const image = fc.constantFrom("web", "db", "cache");
   const replica = fc.record({ image, member: fc.constantFrom(anna, bert) });
   const property = fc.property(fc.array(fc.array(replica)), (history) => {
@@ -62,5 +62,5 @@ test("a listener that follows the events knows the containers of the latest repo
       previous = current;
     }
   });
-  fc.assert(property, { seed: 1, numRuns: 50 });
+  await fc.assert(property, { seed: 1, numRuns: 50 });
 });
