@@ -1,5 +1,8 @@
 /**
  * Limits the requests per second for each user, or for the address of anonymous clients, over HTTP and gRPC together.
+ *
+ * Behind a gateway, visitors and the operator have one address. So an address has a second allowance for services' routes,
+ * and a crowd of visitors cannot keep the operator from signing in or verifying a member.
  */
 
 import type { IncomingMessage } from "node:http";
@@ -9,6 +12,7 @@ import { recordRefusal } from "../../lib/loadLimits.ts";
 import { toClientNetwork } from "../../runtime/network/addresses.ts";
 import { getRemoteAddress } from "../../runtime/network/proxyProtocol.ts";
 import type { NodeApi } from "../../runtime/nodeApi.ts";
+import type { AppOptions } from "../routes/endpoint.ts";
 import { getClientNetwork } from "../clientAddress.ts";
 import { findCertificateUser, isAnonymous } from "../credentials/certificate.ts";
 import { readToken, verifyToken } from "../etcd/tokens.ts";
@@ -51,9 +55,10 @@ const clock = {
 
 export function createRateLimit(
   requestsMax: number,
-  service: NodeApi,
+  { service, services }: Pick<AppOptions, "service" | "services">,
   { nowMs, pause }: typeof clock = clock,
 ): RateLimit {
+  const servicePaths = matchServicePaths(services);
   const counts = new Map<string, number>();
   let windowEndsMs = 0;
 
@@ -103,7 +108,7 @@ export function createRateLimit(
     check(request) {
       const { url = "", headers, socket } = request;
       if (exemptPaths.test(url)) return null;
-      const network = getClientNetwork(request);
+      const network = getClientNetwork(request) + (servicePaths.test(url) ? " at services" : "");
       const caller = identifyCaller(
         readToken(headers.authorization),
         getConnection(socket),
@@ -124,4 +129,11 @@ export function createRateLimit(
       return () => void countRequest(caller);
     },
   };
+}
+
+function matchServicePaths(services: AppOptions["services"]): RegExp {
+  const patterns = services.flatMap(({ calls }) =>
+    calls.map(({ path }) => path.split(/:\w+/).map(RegExp.escape).join("[^/?]+")),
+  );
+  return new RegExp(`^(?:${patterns.join("|")})(?:\\?|$)`);
 }

@@ -1,16 +1,19 @@
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { expect, test } from "vitest";
+import { service } from "../../../../node/src/framework/service.ts";
 import { createRateLimit } from "../../../../node/src/http/load/rateLimit.ts";
 import { fixture } from "../fixture.ts";
 
+const rooms = service("rooms", {}).query("GET /seats/:seat", () => null);
+const node = { service: fixture().service, services: [rooms] };
 const frozenClock = { nowMs: () => 0, pause: () => Promise.reject(new Error("nobody is to wait")) };
 const requestFrom = (remoteAddress: string, url = "/status", headers = {}) =>
   ({ url, headers, socket: { remoteAddress } }) as unknown as IncomingMessage;
 
 test("each address has its own request count, which resets every second", () => {
   let nowMs = 5_000;
-  const { check: checkLimit } = createRateLimit(2, fixture().service, {
+  const { check: checkLimit } = createRateLimit(2, node, {
     ...frozenClock,
     nowMs: () => nowMs,
   });
@@ -24,15 +27,22 @@ test("each address has its own request count, which resets every second", () => 
 });
 
 test("requests for /health and /metrics do not count towards the rate limit", () => {
-  const { check: checkLimit } = createRateLimit(1, fixture().service, frozenClock);
+  const { check: checkLimit } = createRateLimit(1, node, frozenClock);
   const refusals = ["/health", "/health?_=1", "/metrics"].map((url) =>
     checkLimit(requestFrom("a", url)),
   );
   expect(refusals).toEqual([null, null, null]);
 });
 
+test("visitors of a service do not use up their address's allowance for the node's routes", () => {
+  const { check: checkLimit } = createRateLimit(2, node, frozenClock);
+  const urls = ["/seats/a", "/seats/b?x=1", "/seats/c", "/v3/auth/authenticate", "/status", "/seats"];
+  const refused = urls.filter((url) => checkLimit(requestFrom("192.0.2.1", url)) !== null);
+  expect(refused).toEqual(["/seats/c", "/seats"]);
+});
+
 test("a request with an invalid token counts towards its address's rate limit", async () => {
-  const { check: checkLimit } = createRateLimit(1, fixture().service, frozenClock);
+  const { check: checkLimit } = createRateLimit(1, node, frozenClock);
   const headers = { authorization: "Bearer made-up" };
   expect(await checkLimit(requestFrom("192.0.2.1", "/status", headers))).toBeNull();
   expect(checkLimit(requestFrom("192.0.2.1"))).not.toBeNull();
@@ -46,7 +56,7 @@ const call = (remoteAddress: string, waitsForRateLimit = false) => ({
 });
 
 test("gRPC calls and HTTP requests share one rate limit, and the error says when to retry", async () => {
-  const { admit, check: checkLimit } = createRateLimit(2, fixture().service, frozenClock);
+  const { admit, check: checkLimit } = createRateLimit(2, node, frozenClock);
   await admit(call("192.0.2.1"));
   expect(await checkLimit(requestFrom("192.0.2.1"))).toBeNull();
   const refused = { fault: { code: "request.tooMany", retryAfterMs: 1_000 } };
@@ -60,7 +70,7 @@ test("a streaming call over the rate limit waits for the next second, and its me
   const pause = async (ms: number) => {
     nowMs += ms;
   };
-  const { admit, check: checkLimit } = createRateLimit(2, fixture().service, {
+  const { admit, check: checkLimit } = createRateLimit(2, node, {
     nowMs: () => nowMs,
     pause,
   });
