@@ -160,7 +160,7 @@ function checkElections(name: string, { votedOut }: Timings): readonly Diagnosis
   const found = `voted out ${times} in the last hour while it was running, most recently ${ago} ago (limit: never)`;
   const remedy =
     last.stallMs > 0
-      ? `its event loop stalled for ${formatMs(last.stallMs)} then, so check its processor time, memory and disk, or raise SUSPECT_AFTER_MS`
+      ? `its event loop stalled for ${formatMs(last.stallMs)} then, so check its processor time, memory, disk and network, or raise SUSPECT_AFTER_MS`
       : "its event loop did not stall then, so check that the others can reach its PEER_ENDPOINT and ENDPOINT, or raise SUSPECT_AFTER_MS";
   return [doubtful(`${name}: elections`, found, remedy)];
 }

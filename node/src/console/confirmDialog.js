@@ -44,6 +44,8 @@ export function confirmDialog() {
       setText(yes, next.yes);
       setText(problem, "");
       element.showModal();
+      // The browser's Back button works behind the dialog, and opens something else.
+      addEventListener("hashchange", () => element.close(), { once: true });
     },
   };
 }

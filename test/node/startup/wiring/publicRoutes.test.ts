@@ -180,11 +180,11 @@ const retryStream = { status: 200, text: expect.stringMatching(/^retry: [1-4]\d{
 test("a browser's stream over the rate limit is told when to return, and counts as refused", async () => {
   const { bed, node, url, request } = await servePublic({ RATE_LIMIT: "1", LOG_LEVEL: "debug" });
   bed.stepClock(2_000);
-  await request("GET /status");
+  await request("GET /items");
   const response = await fetch(`${url}/items`, { headers: asEventSource });
   expect({ status: response.status, text: await response.text() }).toEqual(retryStream);
   expect(response.headers.get("content-type")).toBe("text/event-stream");
-  await node.request("GET /status");
+  await node.request("GET /items");
   expect(await node.request("GET /items", undefined, { headers: asEventSource })).toMatchObject(
     retryStream,
   );
