@@ -34,6 +34,8 @@ import { enablePermissions, parts } from "./sample.ts";
 import { startIn } from "./startIn.ts";
 import { readAccess, readKeys, readKeysBelow, readLeases, type Stored } from "./stored.ts";
 
+/** The oldest disks, the oldest private state, and the last release. */
+const coreClusters = ["0.1.0", "0.4.0", releases.at(-1)];
 /** The oldest contract, and the oldest private state. */
 const coreMoves = ["0.1.0", "0.4.0"];
 /** etcd's snapshots have had users and leases since 0.3.0. */
@@ -65,7 +67,11 @@ describe.each(releases)("release %s", (release) => {
     }
   });
 
-  test("its cluster opens whole, goes on under its own contract, and restarts", async () => {
+  const opensCluster = !isCoreRun || coreClusters.includes(release);
+  if (opensCluster)
+    test("its cluster opens whole, goes on under its own contract, and restarts", openAndRestart);
+
+  async function openAndRestart(): Promise<void> {
     const folder = unpackRelease(release);
     const cluster = await startIn(folder, { nodeEnvironment });
     const root = await signIn(getUrl(cluster, 0));
@@ -86,7 +92,7 @@ describe.each(releases)("release %s", (release) => {
     expect(valuesOnly(added)).toEqual({ key: "after the upgrade" });
     if (stored.privateKeys !== null)
       expect(await readKeys(await startApp(restarted))).toEqual(stored.privateKeys);
-  });
+  }
 
   if (!isCoreRun || coreMoves.includes(release)) {
     test("its cluster moves to a new contract", async () => {
@@ -108,7 +114,7 @@ describe.each(releases)("release %s", (release) => {
     return cluster;
   }
 
-  if (!isBefore(release, "0.3.0")) {
+  if (opensCluster && !isBefore(release, "0.3.0")) {
     test("its backup is restored", async () => {
       const folder = unpackRelease(release);
       const cluster = await startNewCluster();
