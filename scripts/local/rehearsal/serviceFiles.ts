@@ -25,7 +25,8 @@ export function createServiceFiles(records: readonly string[], scratch: string):
 
   async function copyFiles(source: string, release: Release): Promise<string> {
     const folder = await realpath(await mkdtemp(join(scratch, "image-")));
-    for (const line of await createServiceFolder(source, release, folder)) printError(`warning: ${line}`);
+    for (const line of await createServiceFolder(source, release, folder))
+      printError(`warning: ${line}`);
     return folder;
   }
 

@@ -36,7 +36,14 @@ test("requests for /health and /metrics do not count towards the rate limit", ()
 
 test("visitors of a service do not use up their address's allowance for the node's routes", () => {
   const { check: checkLimit } = createRateLimit(2, node, frozenClock);
-  const urls = ["/seats/a", "/seats/b?x=1", "/seats/c", "/v3/auth/authenticate", "/status", "/seats"];
+  const urls = [
+    "/seats/a",
+    "/seats/b?x=1",
+    "/seats/c",
+    "/v3/auth/authenticate",
+    "/status",
+    "/seats",
+  ];
   const refused = urls.filter((url) => checkLimit(requestFrom("192.0.2.1", url)) !== null);
   expect(refused).toEqual(["/seats/c", "/seats"]);
 });
