@@ -11,12 +11,11 @@ import { setTimeout as pause } from "node:timers/promises";
 import { recordRefusal } from "../../lib/loadLimits.ts";
 import { toClientNetwork } from "../../runtime/network/addresses.ts";
 import { getRemoteAddress } from "../../runtime/network/proxyProtocol.ts";
-import type { NodeApi } from "../../runtime/nodeApi.ts";
-import type { AppOptions } from "../routes/endpoint.ts";
 import { getClientNetwork } from "../clientAddress.ts";
 import { findCertificateUser, isAnonymous } from "../credentials/certificate.ts";
 import { readToken, verifyToken } from "../etcd/tokens.ts";
 import { RequestError } from "../message/problem.ts";
+import type { AppOptions } from "../routes/endpoint.ts";
 import { getConnection } from "../streamSocket.ts";
 
 export type RateLimit = {
