@@ -29,14 +29,14 @@ function toShape(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([name, inner]) => [name, toShape(inner)]));
 }
 
-/**
- * The named events, with the lengths of their texts. The number of the others depends on the firmware.
- * The recorded guest is a build from before 0.6.0, which does not measure `storage-encrypted` yet.
- */
+/** The recorded guest is a build from before 0.6.0, which does not measure `storage-encrypted` yet. */
+const isRecordedKind = ({ event }: EventLogEntry) => event !== "storage-encrypted";
+
+/** The named events, with the lengths of their texts. The number of the others depends on the firmware. */
 function describeLog(log: readonly EventLogEntry[]) {
   return log
     .filter(({ event, event_payload }) => event !== "" || event_payload !== "")
-    .filter(({ event }) => event !== "storage-encrypted")
+    .filter(isRecordedKind)
     .map(({ digest, event_payload, preimage, ...rest }) => ({
       ...rest,
       lengths: [digest.length, event_payload.length, preimage?.length],
@@ -87,7 +87,7 @@ describe.skipIf(folder === undefined)("the simulator, beside dstack's agent", ()
     // The app has emitted the last event after its boot.
     const realLog = JSON.parse(read("GetQuote-event-log-2").event_log).slice(0, -1);
     expect(describeLog(ownLog)).toEqual(describeLog(realLog));
-    expect(ownLog.slice(-4)).toEqual(realLog.slice(-4));
+    expect(ownLog.filter(isRecordedKind).slice(-4)).toEqual(realLog.slice(-4));
   });
 
   test.each([

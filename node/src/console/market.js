@@ -17,8 +17,7 @@ import { workerList, workerView } from "./workers.js";
 
 /** @import { Job, JobStats } from "../../browser/responses.ts" */
 /** @import { View } from "./dom.js" */
-
-/** @typedef {{ jobs: readonly Job[], isCut: boolean }} Unsettled The oldest decided jobs whose rewards are still in the contract. */
+/** @import { Unsettled } from "./settlement.js" */
 
 const unsettledMax = 50;
 

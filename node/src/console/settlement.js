@@ -8,8 +8,9 @@ import { saveProof } from "./key.js";
 import { liveTable } from "./table.js";
 
 /** @import { Job, JobStats } from "../../browser/responses.ts" */
-/** @import { Unsettled } from "./market.js" */
 /** @import { Columns } from "./table.js" */
+
+/** @typedef {{ jobs: readonly Job[], isCut: boolean }} Unsettled The oldest decided jobs whose rewards are still in the contract. */
 
 /** @param {Job} job */
 function describeOutcome({ status, worker, isHalved }) {

@@ -8,14 +8,15 @@
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
+import type { AnyService } from "../../framework/anyService.ts";
 import { recordRefusal } from "../../lib/loadLimits.ts";
 import { toClientNetwork } from "../../runtime/network/addresses.ts";
 import { getRemoteAddress } from "../../runtime/network/proxyProtocol.ts";
+import type { NodeApi } from "../../runtime/nodeApi.ts";
 import { getClientNetwork } from "../clientAddress.ts";
 import { findCertificateUser, isAnonymous } from "../credentials/certificate.ts";
 import { readToken, verifyToken } from "../etcd/tokens.ts";
 import { RequestError } from "../message/problem.ts";
-import type { AppOptions } from "../routes/endpoint.ts";
 import { getConnection } from "../streamSocket.ts";
 
 export type RateLimit = {
@@ -54,7 +55,7 @@ const clock = {
 
 export function createRateLimit(
   requestsMax: number,
-  { service, services }: Pick<AppOptions, "service" | "services">,
+  { service, services }: { readonly service: NodeApi; readonly services: readonly AnyService[] },
   { nowMs, pause }: typeof clock = clock,
 ): RateLimit {
   const servicePaths = matchServicePaths(services);
@@ -130,7 +131,7 @@ export function createRateLimit(
   };
 }
 
-function matchServicePaths(services: AppOptions["services"]): RegExp {
+function matchServicePaths(services: readonly AnyService[]): RegExp {
   const patterns = services.flatMap(({ calls }) =>
     calls.map(({ path }) => path.split(/:\w+/).map(RegExp.escape).join("[^/?]+")),
   );
