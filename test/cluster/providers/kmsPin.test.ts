@@ -65,16 +65,8 @@ test("a member whose guest would refuse its old disk is never restarted, and the
     expect(result.code, result.stderr).toBe(0);
     return result;
   }
-  await succeed(
-    "--members",
-    "1",
-    "--os-image",
-    newerImage.hash,
-    "--device",
-    getDeviceId("host1"),
-    "--device",
-    getDeviceId("host2"),
-  );
+  const devices = ["host1", "host2"].flatMap((host) => ["--device", getDeviceId(host)]);
+  await succeed("--members", "1", "--os-image", newerImage.hash, ...devices);
   const old = cvms.all[0] as SimulatedCvm;
   const { bootCount } = old;
 
@@ -83,7 +75,8 @@ test("a member whose guest would refuse its old disk is never restarted, and the
   expect((await deploy("--public-logs")).stderr).toContain(refusal);
   const file = join(operator.dir, "node1.env");
   writeFileSync(file, readFileSync(file, "utf8").replace(/^LOG_LEVEL=.*$/m, "LOG_LEVEL=debug"));
-  expect((await succeed("--members", "2")).stderr).toContain("warning: the disk of node1");
+  const grown = await succeed("--members", "2", ...devices);
+  expect(grown.stderr).toContain("warning: the disk of node1");
   await succeed("--remove", "node1");
   expect(old.bootCount).toBe(bootCount);
   old.start();
