@@ -7,7 +7,7 @@ import { readFurtherServices } from "../release/furtherServices.ts";
 import { productionImages } from "../release/osImages.ts";
 import type { DeployOptions } from "./options.ts";
 
-/** What is to change in the folder's deployment. By hand, the user's options say it all. */
+/** The requested changes to the folder's deployment. By hand, the user's options say it all. */
 export type DeploymentRequest = Omit<
   DeployOptions,
   "prune" | "wait" | "fund" | "yes" | "dryRun"

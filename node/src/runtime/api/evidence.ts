@@ -1,4 +1,4 @@
-/** What an auditor gets from a node: entries of its log, and its attestation. */
+/** The evidence that a node gives an auditor: entries of its log, and its attestation. */
 import type { SignedCheckpoint } from "../../consensus/checkpoints/checkpoint.ts";
 import type { Interval } from "../../store/bytes.ts";
 import type { SpaceName } from "../../store/writes.ts";

@@ -1,4 +1,4 @@
-/** What a node reports about itself, the other members and its health. */
+/** The reports of a node about itself, the other members and its health. */
 import type { Election } from "../../consensus/message.ts";
 import type { BootKey, MemberId } from "../../consensus/state/ids.ts";
 import type { LastBackup } from "../../stateMachine/backup/lastBackup.ts";

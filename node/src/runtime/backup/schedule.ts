@@ -46,7 +46,7 @@ export type ScheduleOptions = {
   readonly signal: AbortSignal;
 };
 
-/** What this member knows of the backup that is due next. It begins again whenever the state records a backup. */
+/** This member's record of the backup that is due next. It begins again whenever the state records a backup. */
 type Run = {
   /** The time of the last scheduled backup; null if there is none. */
   readonly doneMs: number | null;
