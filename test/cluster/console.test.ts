@@ -637,7 +637,8 @@ test("a vote is cast by the browser's wallet, and counted", async () => {
   const block = (await rpc.call("eth_getBlockByNumber", ["latest", false])) as {
     readonly timestamp: string;
   };
-  await page.clock.setFixedTime(Number(block.timestamp) * 1_000 + 30_000);
+  // Playwright's clock would also set `performance.now()` back, by which the tab times its refreshes.
+  await page.evaluate(`Date.now = () => ${Number(block.timestamp) * 1_000 + 30_000}`);
   await proposal.getByRole("button", { name: "Execute" }).click();
   await proposal.getByText("executed", { exact: true }).waitFor();
 });
