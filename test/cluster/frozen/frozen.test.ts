@@ -15,6 +15,7 @@ import { isCoreRun } from "../../levels/levels.ts";
 import { expectExit } from "../../support/expectExit.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { tryInProcess } from "../../support/inProcess.ts";
+import { lastRelease } from "../../support/lastRelease.ts";
 import { patienceMs } from "../../support/patience.ts";
 import { getUrl } from "../standstills/support.ts";
 import { type Client, call, callEtcd, fetchStatus, password, send, signIn } from "./client.ts";
@@ -35,7 +36,7 @@ import { startIn } from "./startIn.ts";
 import { readAccess, readKeys, readKeysBelow, readLeases, type Stored } from "./stored.ts";
 
 /** The oldest disks, the oldest private state, and the last release. */
-const coreClusters = ["0.1.0", "0.4.0", releases.at(-1)];
+const coreClusters = ["0.1.0", "0.4.0", lastRelease.version];
 /** The oldest contract, and the oldest private state. */
 const coreMoves = ["0.1.0", "0.4.0"];
 /** etcd's snapshots have had users and leases since 0.3.0. */
