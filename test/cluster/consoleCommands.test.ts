@@ -130,7 +130,7 @@ describe.skipIf(noBrowser !== null).each(["local", "deployed"])("a %s cluster", 
     await page.getByText("queued", { exact: true }).waitFor();
     await rpc.call("anvil_mine", [60]);
     // The page judges the timelock's delay by the browser's clock.
-    await page.clock.setSystemTime(Date.now() + 3_600_000);
+    await page.evaluate(`Date.now = () => ${Date.now() + 3_600_000}`);
     await run(await readCommand("governance carry"));
     await page.getByRole("row", { name: /^SUSPECT_AFTER_MS 3,000 How long/ }).waitFor();
   });
