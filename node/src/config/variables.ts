@@ -494,7 +494,7 @@ export const variables = {
     schema: wholeNumber(1, 1_000_000).optional(),
     group: "clients",
     description:
-      "The maximum number of requests per second for each user, or for each address if there is no user. Further requests get 429 with `Retry-After`, or `RESOURCE_EXHAUSTED`. In a stream of gRPC or JSON each message counts, and is delayed instead of refused. `/health` and `/metrics` are exempt.",
+      "The maximum number of requests per second for each user, or for each address if there is no user. An address has a second allowance for services' routes. Further requests get 429 with `Retry-After`, or `RESOURCE_EXHAUSTED`. In a stream of gRPC or JSON each message counts, and is delayed instead of refused. `/health` and `/metrics` are exempt.",
     setBy: "operator",
     threat: threats.refusedClients,
   },
@@ -606,7 +606,7 @@ export const variables = {
     schema: text("a path, such as /var/run/docker.sock", (value) => value).optional(),
     group: "services",
     description:
-      "Docker's socket, which [deployments](docs/optional/containers.md) need. It gives the node [the rights of Unix's root](docs/optional/containers.md#security).",
+      "Docker's socket, which [deployments](docs/optional/containers.md) need. It gives the node [root access to its machine](docs/optional/containers.md#security).",
     whenUnset: "none, so the node runs no containers",
     setBy: "operator",
     threat: threats.otherPrograms,

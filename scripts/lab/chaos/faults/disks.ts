@@ -103,7 +103,7 @@ const fullDisk: Fault = {
 
 const fullFileSystem: Fault = {
   name: "full-filesystem",
-  description: "a node's file system is filled up, so that no file can grow (needs Unix's root)",
+  description: "a node's file system is filled up, so that no file can grow (must run as root)",
   needs: ["mount"],
   nodesMin: 3,
   targets: ["leader", "follower"],
