@@ -23,6 +23,8 @@ import { deleteRows } from "../../services/restored.ts";
 import { address } from "../../services/signed.ts";
 import { changeId, reputation } from "../market/workers.ts";
 
+export type { ReputationBook };
+
 const fields = {
   reputation,
   /**
