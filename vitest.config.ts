@@ -95,7 +95,7 @@ Object.assign(process.env, { DSTACK_CLUSTER_PROGRESS: "off" });
 /** Each takes well over a minute, much of it waiting. If one began last, the other workers would idle meanwhile. */
 const longFiles =
   /\/(atMostOnce|attacks|auction|chaos|compose|console|earlierSystems|explorer|fault|fixes|members|package|postgres|privateExamples|projects|registry|rollingUpdate|rules|seeds)\.test\.ts$/;
-const longestFile = /\/(guides?|containers\/upgrade)\.test\.ts$/;
+const longestFile = /\/(guides?|containers\/optional\/upgrade)\.test\.ts$/;
 
 /** The container tests that run one at a time, after the others. */
 const aloneTests = [
@@ -105,15 +105,15 @@ const aloneTests = [
   // It runs nodes both in containers and on the host.
   "test/containers/readme.test.ts",
   // Whenever another test creates a network, Docker lifts the isolation of all networks for a moment.
-  "test/containers/deployments/isolation.test.ts",
+  "test/containers/optional/deployments/isolation.test.ts",
 ];
 /**
  * The container tests whose nodes do not run in containers. Linux may give all containers together the processor share
  * of one such node, so a Compose cluster would starve beside them.
  */
 const hostTests = [
-  ...globSync("test/containers/{connect,node,work}.test.ts"),
-  ...globSync("test/containers/deployments/!(composed|isolation).test.ts"),
+  ...globSync("test/containers/{connect,node,optional/work}.test.ts"),
+  ...globSync("test/containers/optional/deployments/!(composed|isolation).test.ts"),
 ];
 
 class LongFirst extends BaseSequencer {

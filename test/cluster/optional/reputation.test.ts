@@ -30,7 +30,11 @@ afterAll(() => second.stop());
 const cluster = useCluster({
   adaptNode: (_, command) => ({
     ...command,
-    env: { ...command.env, SERVICES: resolve("test/support/services/dyingBook.ts"), ...settings },
+    env: {
+      ...command.env,
+      SERVICES: resolve("test/support/optional/services/dyingBook.ts"),
+      ...settings,
+    },
   }),
 });
 const second = await startAnvil({ chainId: 4_242 });

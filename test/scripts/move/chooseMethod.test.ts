@@ -1,4 +1,4 @@
-/** The reasons why a move cannot use a backup. test/cluster/move.test.ts has the whole command. */
+/** The reasons why a move cannot use a backup. test/cluster/optional/move.test.ts has the whole command. */
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";

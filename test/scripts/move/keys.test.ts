@@ -1,4 +1,4 @@
-/** The keys of services in a move. test/cluster/move.test.ts has the whole command. */
+/** The keys of services in a move. test/cluster/optional/move.test.ts has the whole command. */
 import { hash } from "node:crypto";
 import { expect, test } from "vitest";
 import { prefixInterval, toBytes } from "../../../node/src/store/bytes.ts";

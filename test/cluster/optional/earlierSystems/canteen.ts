@@ -5,7 +5,7 @@ import type { counter } from "../../../../node/src/services/counter/index.ts";
 import { membershipReader } from "../../../../scripts/contracts/membership.ts";
 import { main as deployment } from "../../../../scripts/optional/deployments/main.ts";
 import { openCluster } from "../../../../scripts/optional/deployments/open.ts";
-import { frame, sendToExample } from "../../../support/canteenClient.ts";
+import { frame, sendToExample } from "../../../support/optional/canteenClient.ts";
 import { replayCanteen } from "./canteenContract.ts";
 import {
   call,

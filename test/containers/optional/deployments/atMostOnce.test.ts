@@ -9,12 +9,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { createLayout } from "../../../scripts/clusterAccess/layout.ts";
-import { buildReservationMs, findBasePort } from "../../../scripts/clusterAccess/ports.ts";
-import type { ClusterUnderTest } from "../../../scripts/lab/clusterUnderTest.ts";
-import { startProcesses } from "../../../scripts/lab/processes/start.ts";
-import { printNodeLogsOnFailure } from "../failureLogs.ts";
-import { docker } from "../project.ts";
+import { createLayout } from "../../../../scripts/clusterAccess/layout.ts";
+import { buildReservationMs, findBasePort } from "../../../../scripts/clusterAccess/ports.ts";
+import type { ClusterUnderTest } from "../../../../scripts/lab/clusterUnderTest.ts";
+import { startProcesses } from "../../../../scripts/lab/processes/start.ts";
+import { printNodeLogsOnFailure } from "../../failureLogs.ts";
+import { docker } from "../../project.ts";
 import { engineSocket, listContainers, tagLocally, unique } from "./members.ts";
 
 type Replica = { readonly id: string; readonly state: string };

@@ -5,8 +5,8 @@
  */
 import type { Browser, Page, Route } from "playwright-core";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
-import { findAccessibilityViolations, launchBrowser, noBrowser } from "../../support/browser.ts";
-import { docker } from "../project.ts";
+import { findAccessibilityViolations, launchBrowser, noBrowser } from "../../../support/browser.ts";
+import { docker } from "../../project.ts";
 import {
   buildImage,
   listContainers,

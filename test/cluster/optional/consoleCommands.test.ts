@@ -8,12 +8,12 @@ import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
-import { foundryProgram } from "../../scripts/lib/foundry.ts";
-import { developmentGovernanceCreation } from "../../scripts/optional/contracts/governance.ts";
-import { launchBrowser, noBrowser } from "../support/browser.ts";
-import { useCluster } from "../support/cluster.ts";
-import { patienceMs } from "../support/patience.ts";
+import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { foundryProgram } from "../../../scripts/lib/foundry.ts";
+import { developmentGovernanceCreation } from "../../../scripts/optional/contracts/governance.ts";
+import { launchBrowser, noBrowser } from "../../support/browser.ts";
+import { useCluster } from "../../support/cluster.ts";
+import { patienceMs } from "../../support/patience.ts";
 
 /** Stands in for npx, and for the user who agrees to each transaction. */
 const prelude = `npx() {

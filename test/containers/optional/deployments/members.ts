@@ -4,12 +4,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { expect } from "vitest";
-import type { toDeploymentView } from "../../../node/src/optional/deployments/views.ts";
-import { buildReservationMs, findBasePort } from "../../../scripts/clusterAccess/ports.ts";
-import type { Cluster } from "../../../scripts/local/clusterType.ts";
-import { startCluster } from "../../../scripts/local/launch.ts";
-import { printNodeLogsOnFailure } from "../failureLogs.ts";
-import { docker } from "../project.ts";
+import type { toDeploymentView } from "../../../../node/src/optional/deployments/views.ts";
+import { buildReservationMs, findBasePort } from "../../../../scripts/clusterAccess/ports.ts";
+import type { Cluster } from "../../../../scripts/local/clusterType.ts";
+import { startCluster } from "../../../../scripts/local/launch.ts";
+import { printNodeLogsOnFailure } from "../../failureLogs.ts";
+import { docker } from "../../project.ts";
 
 export const engineSocket = "/var/run/docker.sock";
 export const patience = { timeout: 120_000, interval: 250 };

@@ -1,9 +1,9 @@
 /** Deploys an ERC-20 token, gives it away, and keeps the balances that follow from its events. */
 
-import { service, table, z } from "../../../node/src/framework/service.ts";
-import { contract } from "../../../node/src/services/contracts/library.ts";
-import { clusterTokenAbi } from "../../../scripts/optional/contracts/governance.abi.ts";
-import { clusterTokenBytecode } from "../../../scripts/optional/contracts/governance.bytecode.ts";
+import { service, table, z } from "../../../../node/src/framework/service.ts";
+import { contract } from "../../../../node/src/services/contracts/library.ts";
+import { clusterTokenAbi } from "../../../../scripts/optional/contracts/governance.abi.ts";
+import { clusterTokenBytecode } from "../../../../scripts/optional/contracts/governance.bytecode.ts";
 
 export const faucet = service("faucet", { received: table(z.array(z.int()), { private: true }) });
 

@@ -6,9 +6,9 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { buildReservationMs, findBasePort } from "../../../scripts/clusterAccess/ports.ts";
-import { tryCli } from "../../support/commandLine.ts";
-import { docker } from "../project.ts";
+import { buildReservationMs, findBasePort } from "../../../../scripts/clusterAccess/ports.ts";
+import { tryCli } from "../../../support/commandLine.ts";
+import { docker } from "../../project.ts";
 
 const registryProgram = "docker-registry";
 const hasRegistry = spawnSync(registryProgram, ["--version"]).status === 0;

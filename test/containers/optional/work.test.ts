@@ -4,16 +4,16 @@ import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
-import { type Description, description } from "../../node/src/optional/jobs/schema.ts";
-import type { Env } from "../../node/src/services/sealedEnv.ts";
+import { type Description, description } from "../../../node/src/optional/jobs/schema.ts";
+import type { Env } from "../../../node/src/services/sealedEnv.ts";
 import {
   createContainerProgram,
   removeLeftContainers,
   requireDocker,
-} from "../../scripts/optional/jobs/worker/container.ts";
-import { openFolders, removeLeftFolders } from "../../scripts/optional/jobs/worker/folders.ts";
-import { createPauseControl } from "../../scripts/optional/jobs/worker/pauseControl.ts";
-import { docker } from "./project.ts";
+} from "../../../scripts/optional/jobs/worker/container.ts";
+import { openFolders, removeLeftFolders } from "../../../scripts/optional/jobs/worker/folders.ts";
+import { createPauseControl } from "../../../scripts/optional/jobs/worker/pauseControl.ts";
+import { docker } from "../project.ts";
 
 const memoryMb = 64;
 const { signal } = new AbortController();

@@ -7,9 +7,9 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { openFront } from "../../../scripts/optional/deployments/forward.ts";
-import { program } from "../../support/commandLine.ts";
-import { docker } from "../project.ts";
+import { openFront } from "../../../../scripts/optional/deployments/forward.ts";
+import { program } from "../../../support/commandLine.ts";
+import { docker } from "../../project.ts";
 import {
   buildImage,
   listContainers,

@@ -1,7 +1,7 @@
 /** Nodes that are containers themselves, as in a CVM. Their workloads run beside them, on the same engine. */
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { buildReservationMs, findBasePort } from "../../../scripts/clusterAccess/ports.ts";
-import { docker, openProject, type Project } from "../project.ts";
+import { buildReservationMs, findBasePort } from "../../../../scripts/clusterAccess/ports.ts";
+import { docker, openProject, type Project } from "../../project.ts";
 import { listContainers, tagLocally, unique } from "./members.ts";
 
 type Deployment = {

@@ -1,5 +1,5 @@
 /** One member's HTTP API, as a user who may sign in. */
-import { patienceMs } from "../../support/patience.ts";
+import { patienceMs } from "../../../support/patience.ts";
 
 export type Client = ReturnType<typeof createClient>;
 export const base64 = (text: string): string => Buffer.from(text).toString("base64");

@@ -1,13 +1,13 @@
 /** Follows docs/start/local-cluster.md#upgrade-a-local-cluster for a Compose cluster that runs a deployment. */
 import { delimiter, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import manifest from "../../package.json" with { type: "json" };
-import { createCounterClient } from "../../scripts/lab/soak/load.ts";
-import { temporaryFolder } from "../support/folders.ts";
-import { extractLastRelease } from "../support/lastRelease.ts";
-import { expectSteadyWrites } from "../support/steadyWrites.ts";
+import manifest from "../../../package.json" with { type: "json" };
+import { createCounterClient } from "../../../scripts/lab/soak/load.ts";
+import { temporaryFolder } from "../../support/folders.ts";
+import { extractLastRelease } from "../../support/lastRelease.ts";
+import { expectSteadyWrites } from "../../support/steadyWrites.ts";
+import { docker, openProject } from "../project.ts";
 import { listContainers, tagLocally, unique } from "./deployments/members.ts";
-import { docker, openProject } from "./project.ts";
 
 const patience = { timeout: 180_000, interval: 500 };
 const workloadsFile = "compose/workloads.yaml";

@@ -3,9 +3,9 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { shellWords } from "../../../scripts/lib/shellWord.ts";
-import { program } from "../../support/commandLine.ts";
-import { docker } from "../project.ts";
+import { shellWords } from "../../../../scripts/lib/shellWord.ts";
+import { program } from "../../../support/commandLine.ts";
+import { docker } from "../../project.ts";
 import {
   buildImage,
   type DeploymentView,

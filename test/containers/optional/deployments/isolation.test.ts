@@ -1,6 +1,6 @@
 /** What workloads must not reach or do, tested by attempts from inside. */
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { docker } from "../project.ts";
+import { docker } from "../../project.ts";
 import {
   buildImage,
   listContainers,

@@ -2,13 +2,13 @@
 import { resolve } from "node:path";
 import { type Address, createPublicClient, createWalletClient, erc20Abi, http } from "viem";
 import { expect, test } from "vitest";
-import { getJson } from "../support/clients.ts";
-import { leaderPosition, useCluster } from "../support/cluster.ts";
-import { patienceMs } from "../support/patience.ts";
+import { getJson } from "../../support/clients.ts";
+import { leaderPosition, useCluster } from "../../support/cluster.ts";
+import { patienceMs } from "../../support/patience.ts";
 
 const patience = { timeout: patienceMs };
 const env = {
-  SERVICES: resolve("test/support/services/faucet.ts"),
+  SERVICES: resolve("test/support/optional/services/faucet.ts"),
   SERVICES_ON: "counter",
   ALLOW_RESTORE: "on",
 };

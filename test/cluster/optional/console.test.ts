@@ -14,26 +14,26 @@ import {
   test,
   vi,
 } from "vitest";
-import { createRpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
-import { livePath } from "../../node/src/http/routes/live.ts";
-import { createLayout } from "../../scripts/clusterAccess/layout.ts";
-import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
-import { developmentAccount } from "../../scripts/contracts/outbox.ts";
-import type { Cluster } from "../../scripts/local/clusterType.ts";
-import { startCluster } from "../../scripts/local/launch.ts";
+import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { livePath } from "../../../node/src/http/routes/live.ts";
+import { createLayout } from "../../../scripts/clusterAccess/layout.ts";
+import { findBasePort } from "../../../scripts/clusterAccess/ports.ts";
+import { developmentAccount } from "../../../scripts/contracts/outbox.ts";
+import type { Cluster } from "../../../scripts/local/clusterType.ts";
+import { startCluster } from "../../../scripts/local/launch.ts";
 import {
   type FaultInjectionHandle,
   openFaultInjection,
-} from "../../scripts/local/network/faultInjection.ts";
-import { developmentGovernanceCreation } from "../../scripts/optional/contracts/governance.ts";
-import { computeJobAddresses } from "../../scripts/optional/contracts/jobBook.ts";
-import { main as governance } from "../../scripts/optional/governance/main.ts";
-import { main as workload } from "../../scripts/owner/workload.ts";
-import { findAccessibilityViolations, launchBrowser, noBrowser } from "../support/browser.ts";
-import { getJson, increment, leaderSeenBy } from "../support/clients.ts";
-import { createMarketClient } from "../support/market.ts";
-import { patienceMs } from "../support/patience.ts";
-import { serveHttp } from "../support/servers.ts";
+} from "../../../scripts/local/network/faultInjection.ts";
+import { developmentGovernanceCreation } from "../../../scripts/optional/contracts/governance.ts";
+import { computeJobAddresses } from "../../../scripts/optional/contracts/jobBook.ts";
+import { main as governance } from "../../../scripts/optional/governance/main.ts";
+import { main as workload } from "../../../scripts/owner/workload.ts";
+import { findAccessibilityViolations, launchBrowser, noBrowser } from "../../support/browser.ts";
+import { getJson, increment, leaderSeenBy } from "../../support/clients.ts";
+import { createMarketClient } from "../../support/optional/market.ts";
+import { patienceMs } from "../../support/patience.ts";
+import { serveHttp } from "../../support/servers.ts";
 
 const positions = [0, 1, 2] as const;
 const views = [

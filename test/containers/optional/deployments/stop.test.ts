@@ -1,16 +1,16 @@
 /** The workloads of a local cluster end and restart with it. Other containers keep running. */
 
 import { expect, onTestFinished, test } from "vitest";
-import { createLayout } from "../../../scripts/clusterAccess/layout.ts";
-import { removeWorkloads } from "../../../scripts/local/workloads.ts";
+import { createLayout } from "../../../../scripts/clusterAccess/layout.ts";
+import { removeWorkloads } from "../../../../scripts/local/workloads.ts";
 import {
   launchScript,
   reserveLocation,
   startArgs,
   waitForOutput,
-} from "../../scripts/local/start/command.ts";
-import { runCli } from "../../support/commandLine.ts";
-import { docker } from "../project.ts";
+} from "../../../scripts/local/start/command.ts";
+import { runCli } from "../../../support/commandLine.ts";
+import { docker } from "../../project.ts";
 import { engineSocket, listContainers, patience, tagLocally, unique } from "./members.ts";
 
 const env = { DOCKER_SOCKET: engineSocket };

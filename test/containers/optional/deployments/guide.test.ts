@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
-import { reserveLocation, startArgs } from "../../scripts/local/start/command.ts";
+import { reserveLocation, startArgs } from "../../../scripts/local/start/command.ts";
 import { tagLocally } from "./members.ts";
 
 test("the guide's steps produce three responding replicas, and evidence of them", async () => {

@@ -1,7 +1,7 @@
 /** A replica with a login is a workload whose name is bound to the code that it runs. */
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { runInProcess } from "../../support/inProcess.ts";
-import { docker } from "../project.ts";
+import { runInProcess } from "../../../support/inProcess.ts";
+import { docker } from "../../project.ts";
 import {
   buildImage,
   listContainers,

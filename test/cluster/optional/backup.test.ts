@@ -7,17 +7,17 @@ import { join, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import { expect, onTestFinished, test } from "vitest";
-import { main as backup } from "../../scripts/backup/main.ts";
-import { main as restore } from "../../scripts/backup/restoreMain.ts";
-import { findBasePort } from "../../scripts/clusterAccess/ports.ts";
-import { startCluster } from "../../scripts/local/launch.ts";
-import { followGovernance } from "../../scripts/optional/governance/followLocally.ts";
-import { openJobs } from "../../scripts/optional/jobs/open.ts";
-import { settleJob } from "../../scripts/optional/jobs/settleJob.ts";
-import { rpc } from "../support/anvil.ts";
-import { leaderPosition } from "../support/cluster.ts";
-import { useFastClock } from "../support/fastClock.ts";
-import { temporaryFolder } from "../support/folders.ts";
+import { main as backup } from "../../../scripts/backup/main.ts";
+import { main as restore } from "../../../scripts/backup/restoreMain.ts";
+import { findBasePort } from "../../../scripts/clusterAccess/ports.ts";
+import { startCluster } from "../../../scripts/local/launch.ts";
+import { followGovernance } from "../../../scripts/optional/governance/followLocally.ts";
+import { openJobs } from "../../../scripts/optional/jobs/open.ts";
+import { settleJob } from "../../../scripts/optional/jobs/settleJob.ts";
+import { rpc } from "../../support/anvil.ts";
+import { leaderPosition } from "../../support/cluster.ts";
+import { useFastClock } from "../../support/fastClock.ts";
+import { temporaryFolder } from "../../support/folders.ts";
 import { base64, type Client, createClient } from "./backup/client.ts";
 import {
   addresses,

@@ -3,10 +3,10 @@ import * as AbiEvent from "ox/AbiEvent";
 import * as AbiFunction from "ox/AbiFunction";
 import * as Hash from "ox/Hash";
 import * as Hex from "ox/Hex";
-import { signCall, signerAddress } from "../../node/src/services/signed.ts";
-import { type Domain, sortedJson } from "../../node/src/services/typedCall.ts";
-import { jobBookAbi } from "../../scripts/optional/contracts/jobBook.abi.ts";
-import { rpc } from "./anvil.ts";
+import { signCall, signerAddress } from "../../../node/src/services/signed.ts";
+import { type Domain, sortedJson } from "../../../node/src/services/typedCall.ts";
+import { jobBookAbi } from "../../../scripts/optional/contracts/jobBook.abi.ts";
+import { rpc } from "../anvil.ts";
 
 type Market = Domain & {
   /** The URL of a member. */

@@ -1,6 +1,6 @@
 /** The messages of Canteen's `client.py`, without libp2p. */
 import { expect } from "vitest";
-import { handleRequest } from "../../scripts/examples/libp2p/protocol.ts";
+import { handleRequest } from "../../../scripts/examples/libp2p/protocol.ts";
 
 export function frame(text: string, length = Buffer.byteLength(text)): Buffer {
   return Buffer.concat([

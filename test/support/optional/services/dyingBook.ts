@@ -4,8 +4,8 @@
  */
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { AnyService } from "../../../node/src/framework/anyService.ts";
-import { createReputationService } from "../../../node/src/optional/reputation/index.ts";
+import type { AnyService } from "../../../../node/src/framework/anyService.ts";
+import { createReputationService } from "../../../../node/src/optional/reputation/index.ts";
 
 const { DATA_DIR: folder = "", REPUTATION_BOOK: address = "", REPUTATION_RPC_URLS } = process.env;
 const book = { address, rpcUrls: REPUTATION_RPC_URLS?.split(",") };

@@ -1,13 +1,13 @@
 /** Gives a cluster every kind of state. */
 import { randomBytes } from "node:crypto";
 import { expect } from "vitest";
-import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { signerAddress } from "../../../node/src/services/signed.ts";
-import type { Cluster } from "../../../scripts/local/clusterType.ts";
-import { findJobAddresses } from "../../../scripts/optional/contracts/jobBook.ts";
-import { main as governanceCommand } from "../../../scripts/optional/governance/main.ts";
-import { createMarketClient } from "../../support/market.ts";
-import { patienceMs } from "../../support/patience.ts";
+import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { signerAddress } from "../../../../node/src/services/signed.ts";
+import type { Cluster } from "../../../../scripts/local/clusterType.ts";
+import { findJobAddresses } from "../../../../scripts/optional/contracts/jobBook.ts";
+import { main as governanceCommand } from "../../../../scripts/optional/governance/main.ts";
+import { createMarketClient } from "../../../support/optional/market.ts";
+import { patienceMs } from "../../../support/patience.ts";
 import { base64, type Client } from "./client.ts";
 
 const [creator = "", worker = "", device = ""] = ["c1", "a1", "d1"].map(
