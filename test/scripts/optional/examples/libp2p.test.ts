@@ -1,6 +1,6 @@
 /** The failures of Canteen's protocol. The cluster test of the earlier systems has the requests that succeed. */
 import { expect, test, vi } from "vitest";
-import { frame, sendToExample } from "../../support/optional/canteenClient.ts";
+import { frame, sendToExample } from "../../../support/optional/canteenClient.ts";
 
 test.each([
   [frame("{"), "the request is invalid"],

@@ -7,7 +7,7 @@ type Wallet = {
   findRevertReason(prepared: Prepared): Promise<string | null>;
 };
 // The console is type-checked separately, with the browser's types.
-const page = "../../../node/src/console/wallet.js";
+const page = "../../../../node/src/console/wallet.js";
 const { findRevertReason, sendByWallet } = (await import(page)) as Wallet;
 
 const account = `0x${"a1".repeat(20)}`;

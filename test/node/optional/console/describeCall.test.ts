@@ -2,19 +2,19 @@
 import * as Abi from "ox/Abi";
 import * as AbiFunction from "ox/AbiFunction";
 import { expect, test } from "vitest";
-import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
-import { legacyMembershipAbi } from "../../../scripts/contracts/legacyMembershipAbi.ts";
-import { deploymentBookAbi } from "../../../scripts/optional/contracts/deploymentBook.abi.ts";
+import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
+import { legacyMembershipAbi } from "../../../../scripts/contracts/legacyMembershipAbi.ts";
+import { deploymentBookAbi } from "../../../../scripts/optional/contracts/deploymentBook.abi.ts";
 import {
   clusterGovernorAbi,
   clusterParamsAbi,
   clusterStakingAbi,
-} from "../../../scripts/optional/contracts/governance.abi.ts";
-import { jobBookAbi } from "../../../scripts/optional/contracts/jobBook.abi.ts";
+} from "../../../../scripts/optional/contracts/governance.abi.ts";
+import { jobBookAbi } from "../../../../scripts/optional/contracts/jobBook.abi.ts";
 
 type Call = { readonly to: string; readonly value: string; readonly data: string };
 // The console is type-checked separately, with the browser's types.
-const page = "../../../node/src/console/describeCall.js";
+const page = "../../../../node/src/console/describeCall.js";
 const { describeCall } = (await import(page)) as { readonly describeCall: (call: Call) => string };
 
 const to = `0x${"c0".repeat(20)}`;

@@ -1,41 +1,41 @@
 /** After an update of the project, contracts are still found at the addresses of the version that created them. */
 import * as Hex from "ox/Hex";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { createRpcEndpoint, type Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { type Creation, factory } from "../../../scripts/contracts/factory.ts";
-import { developmentAccount } from "../../../scripts/contracts/outbox.ts";
-import { locateContracts, missingContracts } from "../../../scripts/deploy/plan/contracts.ts";
-import { findVoteContracts } from "../../../scripts/deploy/transactions/votes.ts";
-import type { Address, Deployment } from "../../../scripts/deploymentState/deployment.ts";
-import { findContracts } from "../../../scripts/lab/findContracts.ts";
-import { type Build, releasedBuilds } from "../../../scripts/optional/contracts/builds/build.ts";
-import { deploymentBookCreation } from "../../../scripts/optional/contracts/deploymentBook.ts";
+import { createRpcEndpoint, type Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { type Creation, factory } from "../../../../scripts/contracts/factory.ts";
+import { developmentAccount } from "../../../../scripts/contracts/outbox.ts";
+import { locateContracts, missingContracts } from "../../../../scripts/deploy/plan/contracts.ts";
+import { findVoteContracts } from "../../../../scripts/deploy/transactions/votes.ts";
+import type { Address, Deployment } from "../../../../scripts/deploymentState/deployment.ts";
+import { findContracts } from "../../../../scripts/lab/findContracts.ts";
+import { type Build, releasedBuilds } from "../../../../scripts/optional/contracts/builds/build.ts";
+import { deploymentBookCreation } from "../../../../scripts/optional/contracts/deploymentBook.ts";
 import {
   computeTimelockAddress,
   governanceCreations,
-} from "../../../scripts/optional/contracts/governance.ts";
+} from "../../../../scripts/optional/contracts/governance.ts";
 import {
   computeJobAddresses,
   jobContractCreations,
-} from "../../../scripts/optional/contracts/jobBook.ts";
-import { type Anvil, startAnvil } from "../../support/anvil.ts";
-import { transact } from "../../support/membership.ts";
-import { patienceMs } from "../../support/patience.ts";
-import { blankDeployment } from "./samples.ts";
+} from "../../../../scripts/optional/contracts/jobBook.ts";
+import { type Anvil, startAnvil } from "../../../support/anvil.ts";
+import { transact } from "../../../support/membership.ts";
+import { patienceMs } from "../../../support/patience.ts";
+import { blankDeployment } from "../../deploy/samples.ts";
 
 /** Changes the compiler's metadata at the end of a contract. This changes only its address. */
 const { changed } = vi.hoisted(() => ({
   changed: (bytecode: unknown) => String(bytecode).replace(/.{4}(?=.{16}$)/, "ffff"),
 }));
-vi.mock("../../../scripts/optional/contracts/jobBook.bytecode.ts", async (original) => {
+vi.mock("../../../../scripts/optional/contracts/jobBook.bytecode.ts", async (original) => {
   const { jobBookBytecode } = await original<Record<string, unknown>>();
   return { jobBookBytecode: changed(jobBookBytecode) };
 });
-vi.mock("../../../scripts/optional/contracts/deploymentBook.bytecode.ts", async (original) => {
+vi.mock("../../../../scripts/optional/contracts/deploymentBook.bytecode.ts", async (original) => {
   const { deploymentBookBytecode } = await original<Record<string, unknown>>();
   return { deploymentBookBytecode: changed(deploymentBookBytecode) };
 });
-vi.mock("../../../scripts/optional/contracts/governance.bytecode.ts", async (original) => {
+vi.mock("../../../../scripts/optional/contracts/governance.bytecode.ts", async (original) => {
   const { clusterGovernanceBytecode, ...rest } = await original<Record<string, unknown>>();
   return { ...rest, clusterGovernanceBytecode: changed(clusterGovernanceBytecode) };
 });

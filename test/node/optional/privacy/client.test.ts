@@ -1,11 +1,15 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { type ClientOptions, createClient, UnansweredError } from "../../../node/client/index.ts";
-import type { counter } from "../../../node/src/services/counter/index.ts";
-import type { flags } from "../../../node/src/services/flags/index.ts";
-import { holdTimeouts } from "../../support/timeouts.ts";
-import { type Member, startMembers } from "../optional/privacy/members.ts";
-import { problem, unreachable } from "./members.ts";
+import {
+  type ClientOptions,
+  createClient,
+  UnansweredError,
+} from "../../../../node/client/index.ts";
+import type { counter } from "../../../../node/src/services/counter/index.ts";
+import type { flags } from "../../../../node/src/services/flags/index.ts";
+import { holdTimeouts } from "../../../support/timeouts.ts";
+import { problem, unreachable } from "../../client/members.ts";
+import { type Member, startMembers } from "./members.ts";
 
 type SentRequest = { readonly to: string; readonly path: string; readonly all: string };
 

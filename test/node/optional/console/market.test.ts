@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 
 // The console is type-checked separately, with the browser's types.
-const page = "../../../node/src/console/market.js";
+const page = "../../../../node/src/console/market.js";
 const { onTimeSummary } = (await import(page)) as {
   onTimeSummary(
     promises: object,

@@ -1,11 +1,11 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { description } from "../../../node/src/optional/jobs/schema.ts";
-import { lamdaProgram } from "../../../scripts/examples/nats/lamda/program.ts";
-import { createUploads, type Uploads } from "../../../scripts/examples/nats/lamda/uploads.ts";
-import { temporaryFolder } from "../../support/folders.ts";
-import { listenAsAgent, noNats, startNats, uploadRequest } from "../../support/lamdaAgent.ts";
+import { description } from "../../../../node/src/optional/jobs/schema.ts";
+import { lamdaProgram } from "../../../../scripts/examples/nats/lamda/program.ts";
+import { createUploads, type Uploads } from "../../../../scripts/examples/nats/lamda/uploads.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
+import { listenAsAgent, noNats, startNats, uploadRequest } from "../../../support/lamdaAgent.ts";
 
 const agent = `0x${"ab".repeat(20)}`;
 const cid = `bafkrei${"a".repeat(52)}`;
