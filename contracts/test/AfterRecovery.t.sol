@@ -14,10 +14,10 @@ import {
     NodeStanding
 } from "../src/interfaces/MembershipTypes.sol";
 import {Dstack} from "./support/Dstack.sol";
-import {JobBookTest} from "./optional/support/JobBookTest.sol";
+import {StateProofTest} from "./support/StateProofTest.sol";
 
 /// @notice How a recovery affects the other functions. Nodes 0 to 2 are the abandoned members.
-contract AfterRecoveryTest is JobBookTest {
+contract AfterRecoveryTest is StateProofTest {
     function test_aVoidTokenAdmitsNoNode() public {
         uint256 spare = mintTo(wallets(3));
         declareRecovery(1);
@@ -131,31 +131,11 @@ contract AfterRecoveryTest is JobBookTest {
         Proof memory proof = proofThat("key", "value");
         nft.anchor(proof.checkpoint, proof.signers, proof.signatures);
         recoverWith(3, 1);
-        assertFalse(book.VERIFIER().verifyValue("key", proof.held, proof.path));
+        assertFalse(verifier.verifyValue("key", proof.held, proof.path));
 
         signInNewLog(proof);
         nft.anchor(proof.checkpoint, proof.signers, proof.signatures);
-        assertTrue(book.VERIFIER().verifyValue("key", proof.held, proof.path));
-    }
-
-    function test_anEarlierJobIsSettledOnlyByTheNewCluster() public {
-        uint256 id = create(address(0));
-        Proof memory proof = proofFor(id, confirmed(WORKER));
-        declareRecovery(1);
-        vm.expectRevert(IMandates.NotStarted.selector);
-        settle(id, WORKER, proof);
-        mintAndRegister(3);
-        vm.expectPartialRevert(ICheckpoints.StaleBeginning.selector);
-        settle(id, WORKER, proof);
-
-        signInNewLog(proof);
-        settle(id, WORKER, proof);
-        assertEq(WORKER.balance, 1 ether);
-    }
-
-    function signInNewLog(Proof memory proof) private view {
-        (proof.checkpoint.beginning, proof.checkpoint.index) = (newestBeginning(), 1);
-        (proof.signers, proof.signatures) = (8, sign(3, checkpointDigest(proof.checkpoint)));
+        assertTrue(verifier.verifyValue("key", proof.held, proof.path));
     }
 
     function report(uint256 i, bytes32 beginning) private {

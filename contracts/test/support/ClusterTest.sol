@@ -314,4 +314,19 @@ abstract contract ClusterTest is TestBase, StdAssertions, StdUtils {
         assertEq(member.endpoint, record.endpoint, "endpoint");
         assertEq(member.peerEndpoint, record.peerEndpoint, "peer endpoint");
     }
+
+    /// @notice What a user pays for a call: execution, calldata and the transaction's 21,000.
+    function transactionGas(address from, address to, uint256 value, bytes memory data)
+        internal
+        returns (uint256 gas)
+    {
+        vm.prank(from);
+        (bool isDone,) = to.call{value: value}(data);
+        gas = 21_000 + vm.lastCallGas().gasTotalUsed;
+        assertTrue(isDone);
+        for (uint256 i = 0; i < data.length; ++i) {
+            gas += data[i] == 0 ? 4 : 16;
+        }
+        emit log_named_uint("gas", gas);
+    }
 }

@@ -3,29 +3,15 @@ pragma solidity 0.8.39;
 
 import {IERC20} from "@openzeppelin/contracts/token/ERC20/IERC20.sol";
 import {JobSpec} from "../../../src/optional/jobs/IJobBook.sol";
-import {Checkpoint} from "../../../src/interfaces/MembershipTypes.sol";
 import {ClusterStaking} from "../../../src/optional/governance/ClusterStaking.sol";
 import {ClusterToken} from "../../../src/optional/governance/ClusterToken.sol";
 import {JobBook} from "../../../src/optional/jobs/JobBook.sol";
-import {Held, StatePath} from "../../../src/libraries/StateTree.sol";
-import {ClusterTest} from "../../support/ClusterTest.sol";
+import {StateProofTest} from "../../support/StateProofTest.sol";
 import {Dstack} from "../../support/Dstack.sol";
 import {Oddity, OddToken} from "./Tokens.sol";
 
 /// @notice A job book of a cluster with three members, and what these would prove of a job.
-abstract contract JobBookTest is ClusterTest {
-    /// @dev All that `settle` takes beside id and worker.
-    struct Proof {
-        Held held;
-        StatePath path;
-        Checkpoint checkpoint;
-        uint256 signers;
-        bytes signatures;
-    }
-
-    /// The length of a proof's path in a state with a million keys.
-    uint256 private constant PATH_LENGTH = 21;
-
+abstract contract JobBookTest is StateProofTest {
     address internal immutable CREATOR = vm.addr(uint256(keccak256("creator")));
     /// With letters in it, whose case counts.
     address internal immutable WORKER = vm.addr(uint256(keccak256("worker")));
@@ -34,8 +20,6 @@ abstract contract JobBookTest is ClusterTest {
 
     function setUp() public virtual override {
         super.setUp();
-        startCluster(3);
-        address verifier = vm.deployCode("ReceiptVerifier.sol", abi.encode(nft));
         book = JobBook(vm.deployCode("JobBook.sol", abi.encode(verifier)));
         token = newToken(Oddity.None);
         token.mint(CREATOR, 1000 ether);
@@ -120,18 +104,6 @@ abstract contract JobBookTest is ClusterTest {
         return proofThat(keyFor(address(book), id, book.jobOf(id).funding), outcome);
     }
 
-    function proofThat(string memory key, string memory value)
-        internal
-        view
-        returns (Proof memory proof)
-    {
-        bytes32 stateHash;
-        (proof.held, proof.path, stateHash) = stateWith(bytes(key), bytes(value));
-        proof.checkpoint = Checkpoint(newestBeginning(), 1000, keccak256("log"), stateHash);
-        proof.signers = 7;
-        proof.signatures = signatures(3, nobody(), checkpointDigest(proof.checkpoint));
-    }
-
     function settle(uint256 id, address worker, Proof memory proof) internal {
         vm.prank(STRANGER);
         book.settle(
@@ -146,29 +118,5 @@ abstract contract JobBookTest is ClusterTest {
 
     function balanceOf(address currency, address account) internal view returns (uint256) {
         return currency == address(0) ? account.balance : IERC20(currency).balanceOf(account);
-    }
-
-    /// @dev The tree as its documentation has it, from the leaf upwards; what else it holds is made up.
-    function stateWith(bytes memory key, bytes memory value)
-        private
-        pure
-        returns (Held memory held, StatePath memory path, bytes32 node)
-    {
-        held = Held(5, 5, 1, 0, bytes16("salt"), value);
-        path = StatePath(9, 3, new bytes32[](PATH_LENGTH));
-        bytes32 keyHash = sha256(abi.encodePacked(uint8(4), key));
-        bytes memory counts = abi.encodePacked(uint48(5), uint48(5), uint48(1), uint64(0));
-        bytes32 valueHash = sha256(abi.encodePacked(held.salt, value));
-        bytes32 recordHash = sha256(abi.encodePacked(uint8(3), counts, valueHash));
-        node = sha256(abi.encodePacked(uint8(0), keyHash, recordHash));
-        for (uint256 i = 0; i < PATH_LENGTH; ++i) {
-            bytes32 sibling = keccak256(abi.encode("sibling", i));
-            path.siblings[i] = sibling;
-            bool isRight = (uint256(keyHash) >> (256 - PATH_LENGTH + i)) & 1 == 1;
-            node = isRight
-                ? sha256(abi.encodePacked(uint8(1), sibling, node))
-                : sha256(abi.encodePacked(uint8(1), node, sibling));
-        }
-        node = sha256(abi.encodePacked(uint8(2), path.revision, path.compacted, node));
     }
 }
