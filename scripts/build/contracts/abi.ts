@@ -39,14 +39,12 @@ function generateModules(): readonly (readonly [path: string, text: string])[] {
   const membership = readMembership();
   const verifier = readArtefact("ReceiptVerifier");
   const workloads = readArtefact("Workloads");
-  const jobBook = readArtefact("JobBook");
-  const reputationBook = readArtefact("ReputationBook");
-  const deploymentBook = readArtefact("DeploymentBook");
-  const governance = ["ClusterToken", "ClusterStaking", "ClusterGovernor", "ClusterParams"];
   return [
     formatModule(
       "scripts/optional/contracts/governance.abi.ts",
-      governance.map((name) => formatAbi(lowerFirst(name), readArtefact(name))).join("\n\n"),
+      ["ClusterToken", "ClusterStaking", "ClusterGovernor", "ClusterParams"]
+        .map((name) => formatAbi(lowerFirst(name), readArtefact(name)))
+        .join("\n\n"),
     ),
     formatModule(
       "scripts/optional/contracts/governance.bytecode.ts",
@@ -63,26 +61,29 @@ function generateModules(): readonly (readonly [path: string, text: string])[] {
     ),
     formatModule("node/src/chain/abi/workloads.abi.ts", formatAbi("workloads", workloads)),
     formatModule("scripts/contracts/workloads.bytecode.ts", formatBytecode("workloads", workloads)),
-    formatModule("scripts/optional/contracts/jobBook.abi.ts", formatAbi("jobBook", jobBook)),
+    formatModule(
+      "scripts/optional/contracts/jobBook.abi.ts",
+      formatAbi("jobBook", readArtefact("JobBook")),
+    ),
     formatModule(
       "scripts/optional/contracts/jobBook.bytecode.ts",
-      formatBytecode("jobBook", jobBook),
+      formatBytecode("jobBook", readArtefact("JobBook")),
     ),
     formatModule(
       "scripts/optional/contracts/reputationBook.abi.ts",
-      formatAbi("reputationBook", reputationBook),
+      formatAbi("reputationBook", readArtefact("ReputationBook")),
     ),
     formatModule(
       "scripts/optional/contracts/reputationBook.bytecode.ts",
-      formatBytecode("reputationBook", reputationBook),
+      formatBytecode("reputationBook", readArtefact("ReputationBook")),
     ),
     formatModule(
       "scripts/optional/contracts/deploymentBook.abi.ts",
-      formatAbi("deploymentBook", deploymentBook),
+      formatAbi("deploymentBook", readArtefact("DeploymentBook")),
     ),
     formatModule(
       "scripts/optional/contracts/deploymentBook.bytecode.ts",
-      formatBytecode("deploymentBook", deploymentBook),
+      formatBytecode("deploymentBook", readArtefact("DeploymentBook")),
     ),
     formatModule(
       "scripts/contracts/receiptVerifier.ts",
