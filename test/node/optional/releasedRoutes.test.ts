@@ -1,14 +1,14 @@
 /**
  * A program that was written for the last release can send the same requests to today's code, and finds the same fields in
- * the responses. The recording next to this file is from a real cluster of that release (see `record.ts`).
+ * the responses. The recording in `../http/released/` is from a real cluster of that release (see `record.ts`).
  */
 import { expect, test } from "vitest";
-import { lastRelease } from "../../../support/lastRelease.ts";
-import { createMember } from "./member.ts";
-import { readRecording } from "./recording.ts";
-import { runScenario, uncompared } from "./scenario.ts";
-import { findSchemaChanges, readSchemas } from "./schemas.ts";
-import { findShapeChanges } from "./shape.ts";
+import { lastRelease } from "../../support/lastRelease.ts";
+import { createMember } from "../http/released/member.ts";
+import { readRecording } from "../http/released/recording.ts";
+import { runScenario, uncompared } from "../http/released/scenario.ts";
+import { findSchemaChanges, readSchemas } from "../http/released/schemas.ts";
+import { findShapeChanges } from "../http/released/shape.ts";
 
 /** Each of these needs its upgrade step in CHANGELOG.md. */
 const brokenRequests = [
