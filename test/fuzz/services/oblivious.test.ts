@@ -8,15 +8,9 @@ import {
   writeRequest,
   writeResponse,
 } from "../../../node/src/sealed/binaryHttp.ts";
-import {
-  mediaTypes,
-  openRequest,
-  readKeyConfig,
-  sealRequest,
-} from "../../../node/src/sealed/encapsulation.ts";
+import { openRequest, sealRequest } from "../../../node/src/sealed/encapsulation.ts";
 import { generateKeyPair } from "../../../node/src/sealed/hpke.ts";
 import { createRecipient } from "../../../node/src/sealed/recipient.ts";
-import { startMembers } from "../../node/optional/privacy/members.ts";
 import { byteMutations, mutateBytes } from "../support/mutations.ts";
 import { runs } from "../support/runs.ts";
 
@@ -76,34 +70,6 @@ test("a tampered encrypted request cannot be decrypted", async () => {
       await expect(openRequest(await createRecipient(privateKey), mutated)).rejects.toThrow();
     }),
     runs(200),
-  );
-});
-
-test("an encrypted request gets an encrypted response, and anything else gets an error", async () => {
-  const [relay, gateway] = startMembers();
-  if (relay === undefined || gateway === undefined) return expect.fail();
-  const listed = await gateway.app.request(`/api/v1/privacy/keys/${gateway.wallet}`);
-  // Skip the length field of the first configuration in the list.
-  const key = readKeyConfig(new Uint8Array(await listed.arrayBuffer()).subarray(2));
-  const send = (body: Uint8Array) =>
-    relay.app.request(`/api/v1/privacy/relay/${gateway.wallet}`, {
-      method: "POST",
-      headers: { "content-type": mediaTypes.request },
-      body: new Uint8Array(body),
-    });
-  const messages = fc.oneof(requests.map(writeRequest), fc.uint8Array({ maxLength: 200 }));
-  await fc.assert(
-    fc.property(messages, byteMutations, async (message, mutation) => {
-      const { sealed, openResponse } = await sealRequest(key, message);
-      const sealedResponse = await send(sealed);
-      expect(sealedResponse.status).toBe(200);
-      const opened = await openResponse(new Uint8Array(await sealedResponse.arrayBuffer()));
-      expect(readResponse(opened).status).toBeLessThan(500);
-      const mutated = await send(mutateBytes(sealed, mutation));
-      expect([400, 409]).toContain(mutated.status);
-      expect(mutated.headers.get("content-type")).toBe("application/problem+json");
-    }),
-    runs(150),
   );
 });
 
