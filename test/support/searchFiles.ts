@@ -1,7 +1,7 @@
 /** Searches the data directory of a running member. */
+import { createDecipheriv } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { maskedSuffix, openMask } from "../../node/src/optional/content/files.ts";
 import { sha256Chain } from "../../node/src/storage/digest.ts";
 import {
   hasMaskedFormat,
@@ -50,13 +50,18 @@ export function listFilesWith(directory: string, text: string): readonly string[
 /** The file's bytes without their masks, at the same offsets, except that an upload loses its key. */
 export function readUnmasked(path: string): Buffer {
   const bytes = readFileSync(path);
-  if (path.endsWith(maskedSuffix))
-    return openMask(bytes.subarray(0, 16), 0).update(bytes.subarray(16));
+  if (path.endsWith(".masked")) return unmaskUpload(bytes);
   if (path.endsWith(".values")) return unmaskValues(path, bytes);
   const file = path.endsWith(".index") ? findIndexFile(path) : undefined;
   for (const { offset, length } of file === undefined ? [] : listPieces(file))
     applyPieceMask(bytes.subarray(offset, offset + length), file?.mask, offset);
   return unmaskContent(bytes);
+}
+
+/** An upload's file has a key, and then the content under that key's stream. */
+function unmaskUpload(bytes: Buffer): Buffer {
+  const cipher = createDecipheriv("aes-128-ctr", bytes.subarray(0, 16), Buffer.alloc(16));
+  return cipher.update(bytes.subarray(16));
 }
 
 /** Unmasks a segment or a snapshot in place. */

@@ -3,7 +3,6 @@ import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { createCheckpointSigner } from "../../../node/src/chain/signed/checkpointTypedData.ts";
 import { newestBeginning } from "../../../node/src/consensus/state/beginning.ts";
 import { noHash } from "../../../node/src/consensus/state/ids.ts";
-import { fetchBookVersion } from "../../../node/src/optional/jobs/bookVersion.ts";
 import { falsifyResult } from "../../../scripts/local/network/lies.ts";
 import { openContract } from "../../../scripts/verify/contract.ts";
 import { catchFault } from "../../support/faults.ts";
@@ -108,22 +107,6 @@ describe("the logs and blocks that services read", () => {
     );
     expect(truth).toHaveProperty("hash");
     expect(await readFinal()).toEqual(truth);
-  });
-
-  test("let no single endpoint make a job book look like one without a version", async () => {
-    const { chain } = await open(2);
-    const { contract } = world.membership;
-    const version = await fetchBookVersion(chain.call, contract);
-    const revert = JSON.stringify({ error: { code: 3, message: "execution reverted" } });
-    const reverts: Tamper = async ({ method }, forward) =>
-      method === "eth_call" ? revert : await forward();
-    tamper(0, reverts);
-    await expect(fetchBookVersion(chain.call, contract)).rejects.toThrow(/differ in eth_call/);
-    expect(await fetchBookVersion(chain.call, contract)).toBe(version);
-    tamper(1, reverts);
-    await expect(chain.call("eth_call", [{ to: contract }, "0x1"])).rejects.toMatchObject({
-      kind: "answer",
-    });
   });
 
   test("count despite a provider's own fields, a failed endpoint and a stream that ends early", async () => {

@@ -2,7 +2,6 @@
 import { expectTypeOf, test } from "vitest";
 import { createClient } from "../../../node/client/index.ts";
 import { service, table, z } from "../../../node/src/framework/service.ts";
-import type { deployments } from "../../../node/src/optional/deployments/index.ts";
 import type { counter } from "../../../node/src/services/counter/index.ts";
 import type { flags } from "../../../node/src/services/flags/index.ts";
 
@@ -20,7 +19,6 @@ const lots = service("lots", { lots: table(z.object({ best: z.number() })) })
 const cluster = createClient({ members: ["http://127.0.0.1:1"] });
 const flagsClient = cluster.service<typeof flags>();
 const counterClient = cluster.service<typeof counter>();
-const deploymentsClient = cluster.service<typeof deployments>();
 const lotsClient = cluster.service<typeof lots>();
 
 // Nothing here runs. Only the types are checked.
@@ -47,22 +45,6 @@ test("a call's argument and result types follow from the service's route and sch
     expectTypeOf(bids.since).toEqualTypeOf<string>();
     expectTypeOf(bids.by).toEqualTypeOf<string | undefined>();
   });
-});
-
-test("fields with a default in the schema are optional", () => {
-  typeCheck(async () => {
-    const body = { image: "web:1", ports: [{ port: 8000 }] };
-    const { replicas, urls } = await deploymentsClient.call("POST /deploy", { body });
-    expectTypeOf(replicas[0]?.reason).toEqualTypeOf<string | null | undefined>();
-    expectTypeOf(urls).toEqualTypeOf<string[]>();
-    const params = { name: "web" };
-    await deploymentsClient.call("PATCH /api/v1/deployments/:name", {
-      params,
-      body: { replicas: 5 },
-    });
-  });
-  // @ts-expect-error the image is missing
-  typeCheck(() => deploymentsClient.call("POST /deploy", { body: { replicas: 3 } }));
 });
 
 test("an untyped service accepts every route and returns unknown", () => {

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { writeDurably } from "../../../node/src/lib/durableFile.ts";
 import { makeFolder } from "../../../node/src/lib/folder.ts";
 import { temporaryFolder } from "../../support/folders.ts";
-import { listSources } from "../../support/imports.ts";
+import { listFileMovers } from "./fileMovers.ts";
 
 test("the content is synced before the file has its name, and the folders afterwards", async () => {
   const outer = temporaryFolder();
@@ -50,15 +50,9 @@ test("no other code renames, links or syncs files, except for these reasons", ()
     "scripts/local/chain/chainState.ts": "moves a damaged file aside",
     "scripts/local/programCopies/copyProgram.ts": "moves a folder, and checks it before each use",
     "scripts/local/recovery/machines.ts": "moves folders aside",
-    "scripts/optional/jobs/worker/attempt.ts": "gives an input a second name",
     "scripts/release/oci.ts": "links a file that another program wrote",
     "scripts/release/serviceImage.ts": "moves folders in an image that is being built",
   };
-  const imported = /\b(?:rename|link|fsync|fdatasync)(?:Sync)?\b[\w\s,]*\} from "node:fs/;
-  const called = /flush: true|\bopen\(.*\.(?:data)?sync\(\)|\bfs\.(?:promises\.)?rename/s;
-  const found = ["node", "scripts", "simulator"].flatMap(listSources).filter((file) => {
-    const text = readFileSync(file, "utf8");
-    return imported.test(text) || called.test(text);
-  });
-  expect(found.sort()).toEqual(Object.keys(reasons));
+  const found = listFileMovers().filter((file) => !file.includes("/optional/"));
+  expect(found).toEqual(Object.keys(reasons));
 });

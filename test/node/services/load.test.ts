@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
 import { protectServices } from "../../../node/src/framework/protection.ts";
-import { service } from "../../../node/src/framework/service.ts";
 import { loadAliases, loadBuiltIn, noExternalSystems } from "../../../node/src/services/load.ts";
 import { services } from "../../../node/src/services/registry.ts";
 import { isWithin } from "../../../node/src/store/bytes.ts";
@@ -20,16 +19,9 @@ test.each([...names.map((name) => [[name]]), [names]])(
   },
 );
 
-test("a node has the aliases of the services that it runs, and its own", async () => {
+test("a node has its own aliases, even if its services have none", async () => {
   const listRoutes = async (...on: readonly string[]) =>
     (await loadAliases(services.filter(({ name }) => on.includes(name)))).map(({ route }) => route);
   const own = ["GET /wallet-info", "GET /api/dashboard/stats", "GET /api/p2p/stats"];
   expect(await listRoutes("counter")).toEqual(own);
-  expect(await listRoutes("workers")).toContain("GET /api/nodes");
-  expect(await listRoutes("workers")).not.toContain("GET /api/jobs");
-});
-
-test("a user's service that replaces a built-in one gets its aliases", async () => {
-  const aliases = await loadAliases([service("jobs", {})]);
-  expect(aliases.map(({ route }) => route)).toContain("GET /api/jobs");
 });

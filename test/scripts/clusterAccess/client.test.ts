@@ -5,7 +5,6 @@ import { openClient, transferBytes } from "../../../scripts/clusterAccess/client
 import { fetchDomain } from "../../../scripts/clusterAccess/identify.ts";
 import { openMembers } from "../../../scripts/clusterAccess/members.ts";
 import { describeError } from "../../../scripts/lib/failure.ts";
-import { main as runDeployment } from "../../../scripts/optional/deployments/main.ts";
 import { serveHttp } from "../../support/servers.ts";
 
 const [contract, otherContract] = [`0x${"11".repeat(20)}`, `0x${"22".repeat(20)}`];
@@ -110,5 +109,4 @@ test("a member's refusal cannot forge a line of output", async () => {
         .end(JSON.stringify(problem));
   });
   expect(await listDeployments([member]).catch(describeError)).toBe("no: a\n    Done.");
-  expect(await runDeployment(["list", "--url", member]).catch(describeError)).toBe("a\n    Done.");
 });

@@ -1,18 +1,13 @@
 /** The commands and the node behave like ordinary clients behind proxies, and with a company's authorities. */
 
-import dns from "node:dns";
-import { once } from "node:events";
 import { writeFileSync } from "node:fs";
-import { createServer, type RequestListener, setGlobalProxyFromEnv } from "node:http";
+import { type RequestListener, setGlobalProxyFromEnv } from "node:http";
 import { createServer as createSecureServer } from "node:https";
-import { connect } from "node:net";
 import { join } from "node:path";
 import type { TLSSocket } from "node:tls";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { createRpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { findProxy } from "../../../node/src/lib/proxy.ts";
-import { createKuboFileStore } from "../../../node/src/optional/content/kubo.ts";
-import { computeCid } from "../../../node/src/services/cid.ts";
 import { createRequestSender } from "../../../node/src/storage/s3/request.ts";
 import { fetchCollateral } from "../../../node/src/tee/collateral/pccs.ts";
 import { createTlsIdentity } from "../../../node/src/transport/identity.ts";
@@ -24,18 +19,16 @@ import { openEtcd } from "../../../scripts/store/etcd.ts";
 import { createAuthority } from "../../support/authority.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { patienceMs } from "../../support/patience.ts";
-import { listenLocally, portOf, serveHttp } from "../../support/servers.ts";
+import { listenLocally, serveHttp } from "../../support/servers.ts";
+import { findUnusedPort, login, startProxy, testHttpClients } from "./httpClients.ts";
 
 const model = { fmspc: "00".repeat(6), authority: "platform" } as const;
-const login = `Basic ${btoa("ops:open sesame")}`;
 
 /** Each sends one kind of request to a URL, and may fail on the response. */
 const clients: Readonly<Record<string, (url: string) => Promise<unknown>>> = {
   "a command": (url) => get(url, patienceMs),
   "an RPC call": (url) => createRpcEndpoint(url, 0, patienceMs).call("eth_chainId", []),
   "a request to the PCCS": (url) => fetchCollateral(model, { url, timeoutMs: patienceMs }),
-  "a request to Kubo": async (url) =>
-    createKuboFileStore(url).has(await computeCid(Buffer.from("a"))),
   "a request to S3": (endpoint) =>
     createRequestSender({
       endpoint,
@@ -48,38 +41,6 @@ const clients: Readonly<Record<string, (url: string) => Promise<unknown>>> = {
     })({ operation: "GetObject", method: "GET", key: "a", signal: new AbortController().signal }),
 };
 
-async function findUnusedPort(): Promise<number> {
-  const server = createServer();
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  const port = portOf(server);
-  await once(server.close(), "close");
-  return port;
-}
-
-function resolveNamesTo(...addresses: readonly string[]): void {
-  const found = addresses.map((address) => ({ address, family: 4 }));
-  const lookup = (_name: string, _options: object, done: (...result: unknown[]) => void) =>
-    setImmediate(done, null, found);
-  const spy = vi.spyOn(dns, "lookup").mockImplementation(lookup as never);
-  onTestFinished(() => spy.mockRestore());
-}
-
-/** A proxy that needs a password, and leads every name to 127.0.0.1. */
-async function startProxy() {
-  const targets: string[] = [];
-  const proxy = createServer().on("connect", ({ url = "", headers }, client) => {
-    targets.push(url);
-    client.on("error", () => undefined);
-    if (headers["proxy-authorization"] !== login) return void client.end("HTTP/1.1 407 No\r\n\r\n");
-    const server = connect(Number(url.split(":")[1]), "127.0.0.1", () => {
-      client.write("HTTP/1.1 200 OK\r\n\r\n");
-      client.pipe(server).pipe(client);
-    });
-    server.on("error", () => client.destroy());
-  });
-  return { address: `127.0.0.1:${await listenLocally(proxy)}`, targets };
-}
-
 async function startMember(listener: RequestListener) {
   const { certificate: cert, privateKey, tlsKey } = await createTlsIdentity("member.invalid");
   const key = privateKey.export({ type: "pkcs8", format: "pem" });
@@ -88,36 +49,7 @@ async function startMember(listener: RequestListener) {
   return { url: `https://member.invalid:${port}`, pin };
 }
 
-test.each(Object.entries(clients))("%s has a User-Agent and an Accept header", async (_, send) => {
-  const seen = new Set<string>();
-  const url = await serveHttp(({ headers }, response) => {
-    seen.add(`${headers["user-agent"]} ${headers.accept}`);
-    response.writeHead(404).end();
-  });
-  await send(url).catch(() => undefined);
-  expect([...seen]).toEqual(["dstack-cluster */*"]);
-});
-
-test.each(Object.entries(clients))("%s names each address that is down", async (_, send) => {
-  resolveNamesTo("127.0.0.1", "127.0.0.2");
-  const port = await findUnusedPort();
-  const problem = await send(`http://two.invalid:${port}`).catch(describeError);
-  expect(problem).toMatch(`connect ECONNREFUSED 127.0.0.1:${port}, connect E`);
-  expect(problem).toMatch(`127.0.0.2:${port}`);
-});
-
-test.each(Object.entries(clients))("%s to this machine bypasses the proxy", async (_, send) => {
-  const reached = new Set<string>();
-  const serve = (name: string) =>
-    serveHttp((_request, response) => {
-      reached.add(name);
-      response.writeHead(404).end();
-    });
-  onTestFinished(setGlobalProxyFromEnv({ http_proxy: await serve("proxy") }));
-  const url = await serve("server");
-  await send(url).catch(() => undefined);
-  expect([...reached]).toEqual(["server"]);
-});
+testHttpClients(clients);
 
 test("the error of fetch is described by its cause", async () => {
   const url = `http://127.0.0.1:${await findUnusedPort()}`;
@@ -162,24 +94,6 @@ test("a proxy that refuses, or is down, is named in the error", async () => {
   );
   expect(await getThrough(down)).toBe(`the proxy http://${down}: connect ECONNREFUSED ${down}`);
 });
-
-test.each(Object.entries(clients))(
-  "%s names a failing proxy, but not its password",
-  async (_, send) => {
-    const { address } = await startProxy();
-    const down = `127.0.0.1:${await findUnusedPort()}`;
-    const sendThrough = (proxy: string, scheme: string) => {
-      const url = `http://ops:wrong@${proxy}`;
-      const restore = setGlobalProxyFromEnv({ HTTP_PROXY: url, HTTPS_PROXY: url });
-      return send(`${scheme}://server.invalid`).catch(describeError).finally(restore);
-    };
-    for (const scheme of ["http", "https"])
-      expect(await sendThrough(down, scheme)).toContain(`the proxy http://${down}: connect E`);
-    const refusal = await sendThrough(address, "https");
-    expect(refusal).toMatch(new RegExp(`the proxy http://${address}.* 407`));
-    expect(refusal).not.toContain("wrong");
-  },
-);
 
 test.each([
   ["", "a.example", true],

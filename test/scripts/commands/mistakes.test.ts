@@ -37,7 +37,6 @@ test.each<readonly [args: readonly string[], problem: string]>([
     "for development",
   ],
   [["workload", `${mistyped.slice(2)}/${hash}`, ...rpc], "checksum is wrong"],
-  [["governance", "claim", mistyped], "checksum is wrong"],
   [["deploy", "--owner", `0x${"0".repeat(40)}`], "not an account"],
   [["deploy", "--member", `node1=${"0".repeat(40)}`], "not zeros"],
   [["deploy", "--member", `node1=${kms}`, "--member", `node1=${contract}`], "node1 once"],

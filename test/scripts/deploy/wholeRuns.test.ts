@@ -13,7 +13,6 @@ import { listAllowedEntries, readAllowlists } from "../../../scripts/deploymentS
 import { getDeviceId } from "../../../scripts/local/rehearsal/kms.ts";
 import { hashFile } from "../../../scripts/local/rehearsal/phalaMeasuredFile.ts";
 import { newerImage } from "../../../scripts/local/rehearsal/simulatedImages.ts";
-import { computeTimelockAddress } from "../../../scripts/optional/contracts/governance.ts";
 import { productionImages } from "../../../scripts/release/osImages.ts";
 import { expectExit } from "../../support/expectExit.ts";
 import { useDeployBed } from "./bed/deployBed.ts";
@@ -109,20 +108,6 @@ test("a run that fails writes a report", async () => {
   expect(run.code).toBe(1);
   expect(run.stderr).toContain("--remove node2 --members 3");
   expect(existsSync(join(bed.dir, "report.json"))).toBe(true);
-});
-
-test("deploy prints the proposal for a change that needs a vote", async () => {
-  await bed.reset({ members: 0 });
-  const owners = ["--owner", bed.multisig, "--governed", bed.operator];
-  const first = await bed.deploy([...bed.listCreationArguments(), ...owners]);
-  const { contract, contracts } = (await readDeployment(bed.dir)) ?? expect.fail(first.text);
-  await bed.handOver(computeTimelockAddress(contracts.governance ?? expect.fail(first.text)));
-
-  const { stdout, stderr } = expectExit(await bed.deploy(["SUSPECT_AFTER_MS=3000"]), 1);
-  expect(stdout).toContain(`governance propose --call ${contract}`);
-  expect(stdout).toMatch(/\n {2}npx dstack-cluster deploy .*SUSPECT_AFTER_MS=3000.*\n$/);
-  expect(stderr).not.toMatch(/error:|report\.json/);
-  expect(bed.world.cvms).toEqual([]);
 });
 
 test("a cluster on two machines needs --share-machines once, and keeps its old image for an app until that is removed", async () => {

@@ -1,7 +1,6 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { toPlainText } from "../../../scripts/lib/programOutput.ts";
 import { humanStream, printLine } from "../../../scripts/lib/terminal.ts";
-import { formatLogs } from "../../../scripts/optional/deployments/followLogs.ts";
 
 function print(text: string): unknown {
   const write = vi.spyOn(humanStream(), "write").mockReturnValue(true);
@@ -19,9 +18,4 @@ test.each([
   ["cannot set the window's title", "\u001b]0;a\u0007", "\\u001b]0;a\\u0007"],
 ])("a program's output %s", (_rule, output, printed) => {
   expect(print(toPlainText(output))).toBe(`${printed}\n`);
-});
-
-test("a replica's output cannot pass for another replica's header", () => {
-  const logs = "==> a <==\n\u001b[0m==> b <==\none\r==> c <==\n";
-  expect(formatLogs(logs)).toBe("==> a <==\n ==> b <==\none\n ==> c <==");
 });

@@ -1,6 +1,5 @@
 /** Commands on a chain with 200 ms blocks, behind an endpoint that is often a block behind its own receipts. */
 import { join } from "node:path";
-import { generatePrivateKey } from "viem/accounts";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { lagRetryDelaysMs } from "../../../node/src/chain/endpoints/retries.ts";
 import { type Endpoint, RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
@@ -9,7 +8,6 @@ import { main as deploy } from "../../../scripts/deploy/main.ts";
 import { recordPlaceholderRelease } from "../../../scripts/deploy/rehearse.ts";
 import { createRetryingEndpoint } from "../../../scripts/lib/patientEndpoint.ts";
 import { withReadYourWrites } from "../../../scripts/lib/readYourWrites.ts";
-import { createAccount, fundOnDevelopmentChain } from "../../../scripts/optional/jobs/account.ts";
 import { type Anvil, startAnvil } from "../../support/anvil.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { deployKms } from "../../support/kms.ts";
@@ -38,19 +36,6 @@ test("deploy sends all its transactions, although each depends on the previous o
     `RPC_URLS=${anvil.url}`,
   ]);
   expect(result).toMatchObject({ exitCode: 0, document: { left: [] } });
-});
-
-test("an account's consecutive transactions get consecutive nonces, and each is visible at once", async () => {
-  const rpc = createRetryingEndpoint(proxy.url, patienceMs);
-  const [payer, payee] = [
-    createAccount(generatePrivateKey(), rpc),
-    createAccount(generatePrivateKey(), rpc),
-  ];
-  await fundOnDevelopmentChain(payer, rpc);
-  for (const total of [1n, 2n, 3n, 4n]) {
-    await payer.send("pay", { to: payee.address, data: "0x", value: 1n });
-    expect(await payee.balance()).toBe(total);
-  }
 });
 
 test("a read at the reported block succeeds even if all the quick retries are refused", async () => {

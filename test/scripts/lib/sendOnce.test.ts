@@ -1,5 +1,5 @@
 /** Transactions whose response is lost, and rate-limited endpoints, in front of a real chain. */
-import { generatePrivateKey } from "viem/accounts";
+
 import { afterAll, beforeAll, expect, test } from "vitest";
 import {
   createRpcEndpoint,
@@ -9,9 +9,8 @@ import {
 import { unreachable } from "../../../node/src/chain/errors.ts";
 import { withRateLimitRetries } from "../../../scripts/lib/patientEndpoint.ts";
 import { sendOnce } from "../../../scripts/lib/sendOnce.ts";
-import { createViemActions } from "../../../scripts/lib/viem.ts";
-import { createAccount, fundOnDevelopmentChain } from "../../../scripts/optional/jobs/account.ts";
 import { type Anvil, startAnvil } from "../../support/anvil.ts";
+import { failingAfterSend } from "./failingAfterSend.ts";
 
 let anvil: Anvil;
 let rpc: Endpoint;
@@ -23,39 +22,6 @@ afterAll(() => anvil?.stop());
 
 const lost = unreachable("rpc 1: socket hang up");
 const busy = new RpcRefusal(-32_016, "over rate limit", null);
-const newAddress = () => createAccount(generatePrivateKey(), rpc).address as `0x${string}`;
-
-/** The chain takes each transaction, and the caller gets this error. */
-function failingAfterSend(error: Error): Endpoint {
-  return {
-    name: "rpc 1",
-    async call(method, params) {
-      const response = await rpc.call(method, params);
-      if (!method.startsWith("eth_send")) return response;
-      while ((await rpc.call("eth_getTransactionReceipt", [response])) === null);
-      throw error;
-    },
-  };
-}
-
-test.each([
-  lost,
-  new RpcRefusal(-32_003, "transaction already imported", null),
-  new RpcRefusal(-32_003, "nonce too low", null),
-])("an accepted transaction counts as sent despite the error: $message", async (error) => {
-  const failing = failingAfterSend(error);
-  const account = createAccount(generatePrivateKey(), failing);
-  const to = newAddress();
-  await fundOnDevelopmentChain(account, rpc);
-  await account.send("pay", { to, data: "0x", value: 1n });
-
-  const { getAddresses, getTransactionCount, getBalance, sendTransaction } =
-    createViemActions(failing);
-  const [unlocked = to] = await getAddresses();
-  const nonce = await getTransactionCount({ address: unlocked });
-  await sendTransaction({ account: unlocked, chain: null, to, value: 2n, nonce });
-  expect(await getBalance({ address: to })).toBe(3n);
-});
 
 test("a transaction whose outcome is unknown is named in the error, and a rejected transaction stays rejected", async () => {
   const failing = (error: Error): Endpoint => ({
@@ -85,20 +51,11 @@ test("a rate-limited call is retried, and the error names the limit and a remedy
 test("a transaction whose response was lost is found although many blocks have followed it", async () => {
   const [from = ""] = await anvil.rpc<readonly string[]>("eth_accounts");
   const nonce = await anvil.rpc<`0x${string}`>("eth_getTransactionCount", [from, "pending"]);
-  const failing = failingAfterSend(lost);
+  const failing = failingAfterSend(rpc, lost);
   const call: Endpoint["call"] = (method, params) =>
     failing.call(method, params).catch(async (error: unknown) => {
       await anvil.rpc("anvil_mine", ["0x18", "0x0"]);
       throw error;
     });
   expect(await sendOnce({ name: "rpc 1", call }, { from, nonce, to: from })).toMatch(/^0x\w{64}$/);
-});
-
-test("a call to an address without code is not sent", async () => {
-  const account = createAccount(generatePrivateKey(), rpc);
-  const to = newAddress();
-  await fundOnDevelopmentChain(account, rpc);
-  const call = { to, data: "0x12345678", value: 1n } as const;
-  await expect(account.send("fund the job", call)).rejects.toThrow(`no contract at ${to}`);
-  expect(await createViemActions(rpc).getBalance({ address: to })).toBe(0n);
 });

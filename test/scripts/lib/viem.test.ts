@@ -5,7 +5,6 @@ import { type Endpoint, RpcRefusal } from "../../../node/src/chain/endpoints/rpc
 import { unreachable } from "../../../node/src/chain/errors.ts";
 import { kmsReader } from "../../../scripts/deploymentState/kms.ts";
 import { createViemActions, waitForReceipt } from "../../../scripts/lib/viem.ts";
-import { hasVersion } from "../../../scripts/optional/jobs/book.ts";
 
 const address = `0x${"a1".repeat(20)}` as const;
 const hash = `0x${"b2".repeat(32)}` as const;
@@ -59,9 +58,6 @@ test("a contract's request for an off-chain lookup is treated as a revert", asyn
 });
 
 test("a rate-limit error is not mistaken for a missing contract function", async () => {
-  expect(await hasVersion(fakeEndpoint(reverted), address)).toBe(false);
-  expect(await hasVersion(fakeEndpoint("0x"), address)).toBe(false);
-  await expect(hasVersion(fakeEndpoint(overLimit), address)).rejects.toBe(overLimit);
   await expect(kmsReader(fakeEndpoint("0x"), address).root()).rejects.toThrow(
     "is not dstack's KMS",
   );

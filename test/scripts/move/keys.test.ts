@@ -1,6 +1,7 @@
 /** The keys of services in a move. test/cluster/optional/move.test.ts has the whole command. */
 import { hash } from "node:crypto";
 import { expect, test } from "vitest";
+import { services } from "../../../node/src/services/registry.ts";
 import { prefixInterval, toBytes } from "../../../node/src/store/bytes.ts";
 import {
   copyKeys,
@@ -29,7 +30,9 @@ test("a service's tables are copied, unless they are bound to the old contract",
   const bound = [
     "dstack-cluster/move",
     "dstack-cluster/nonces/0x1",
-    "dstack-cluster/reputation/wallet",
+    ...services
+      .filter(({ name }) => !["counter", "flags"].includes(name))
+      .map(({ name }) => `dstack-cluster/${name}/wallet`),
   ];
   const [old, next] = [await storeWith([...copied, ...bound]), await storeWith(["stale"])];
 

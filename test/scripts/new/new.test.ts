@@ -10,7 +10,7 @@ const folder = sharedFolder();
 test.each([
   ["My Service", "expected a lower-case letter"],
   ["2nd", "expected a lower-case letter"],
-  ["jobs", "would replace the built-in service jobs"],
+  ["flags", "would replace the built-in service flags"],
 ])("the name %s is refused, and nothing is created", async (name, reason) => {
   const result = await runCommand(["new", join(folder, name)]);
   expect(result).toMatchObject({ code: 2, complaint: expect.stringContaining(reason) });

@@ -1,9 +1,9 @@
 /** The bundled node, as the npm package and the image have it. */
 import { execFile, fork } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
+import { globSync, readFileSync } from "node:fs";
 import { cp, symlink, writeFile } from "node:fs/promises";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
@@ -16,6 +16,12 @@ const folder = sharedFolder();
 const [first, second] = [join(folder, "first"), join(folder, "second/and/deeper")];
 const [node, verifier] = ["node/src/runNode.js", "node/src/tee/quote/quoteSignaturesMain.js"];
 const read = (build: string, file: string) => readFileSync(join(build, file), "utf8");
+
+/** The rarely used packages that only an optional system loads. */
+const packagesBySystem: Readonly<Record<string, readonly string[]>> = {
+  content: ["ipfs-unixfs-importer", "ipfs-unixfs-importer/layout"],
+  mirror: ["pg"],
+};
 
 beforeAll(async () => {
   const run = (program: string, ...args: readonly string[]) =>
@@ -72,9 +78,9 @@ test("the node's bundle loads only the modules that it shares with services, and
     "age-encryption",
     "crypto",
     "hpke",
-    "ipfs-unixfs-importer",
-    "ipfs-unixfs-importer/layout",
-    "pg",
+    ...globSync("node/src/optional/*", { cwd: first })
+      .toSorted()
+      .flatMap((path) => packagesBySystem[basename(path)] ?? []),
   ]);
   expect(read(first, `${node}.LICENSE.txt`)).toMatch(/^zod \S+ \(MIT\)\n\nMIT License/m);
 });

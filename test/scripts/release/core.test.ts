@@ -8,20 +8,20 @@ import { promisify } from "node:util";
 import { build } from "rolldown";
 import { beforeAll, expect, test } from "vitest";
 import { builtInNames, coreNames } from "../../../node/src/services/catalog.ts";
-import {
-  type LockFile,
-  packageLists,
-  pruneLockFile,
-} from "../../../scripts/release/imagePackages.ts";
+import { packageLists, pruneLockFile } from "../../../scripts/release/imagePackages.ts";
 import { sharedFolder } from "../../support/folders.ts";
-import { listPackageFiles, measureImage, readStatedSize } from "./imageSizes.ts";
+import {
+  expectStatedSize,
+  listImportedPackages,
+  listMemberPackageFiles,
+  lock,
+} from "./imageSizes.ts";
 
 const execute = promisify(execFile);
 const root = join(import.meta.dirname, "../../..");
 const folder = sharedFolder();
-const [core, node] = [join(folder, "core"), join(folder, "node")];
+const core = join(folder, "core");
 const sidecar = join(folder, "sidecar/app");
-const lock: LockFile = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8"));
 /** The files of packages that the sidecar's image gets. */
 let sidecarPackageFiles: readonly string[] = [];
 
@@ -30,12 +30,6 @@ beforeAll(async () => {
     execute(process.execPath, ["scripts/release/strip.ts", ...args], { cwd: root });
   await Promise.all([
     strip("--core", core, "node/src/main.ts", "node/src/services/signed.ts"),
-    strip(
-      node,
-      "node/src/main.ts",
-      "node/src/services/events/library.ts",
-      "node/src/services/contracts/library.ts",
-    ),
     strip(sidecar, "scripts/commands/connect/alone.ts"),
   ]);
   const installed = join(sidecar, "../node_modules");
@@ -67,24 +61,6 @@ async function copyLoadedPackages(): Promise<readonly string[]> {
   return stdout.trim().split("\n").toSorted();
 }
 
-function listMemberPackageFiles(names: readonly string[]): readonly string[] {
-  const folders = Object.keys(pruneLockFile(lock, names).packages).filter((path) => path !== "");
-  const pages = ["LICENSE", "swagger-ui.css", "swagger-ui-bundle.js"];
-  return [
-    ...folders.flatMap((path) => listPackageFiles(join(root, path))),
-    ...pages.map((file) => join(root, "node_modules/swagger-ui-dist", file)),
-  ];
-}
-
-function listImportedPackages(image: string): readonly string[] {
-  const imports =
-    /(?:^import |\bfrom |\bimport\(\s*|\brequire\(|\.url\)\()"((?:@[\w-]+\/)?[a-z][\w-]*)[\w/.-]*"[;,)\n]/gm;
-  const names = globSync("{node,scripts}/**/*.js", { cwd: image }).flatMap((file) =>
-    [...readFileSync(join(image, file), "utf8").matchAll(imports)].map(([, name = ""]) => name),
-  );
-  return [...new Set(names)].toSorted();
-}
-
 function canResolve(importer: string, name: string): boolean {
   try {
     createRequire(importer).resolve(name);
@@ -102,7 +78,6 @@ test("the core has no module of an optional service", () => {
 
 test("each image lists exactly the packages that its modules import", () => {
   expect(listImportedPackages(core)).toEqual(packageLists.core.toSorted());
-  expect(listImportedPackages(node)).toEqual(packageLists.node.toSorted());
   expect(listImportedPackages(sidecar)).toEqual(packageLists.connect.toSorted());
 });
 
@@ -137,15 +112,9 @@ test("the sidecar gets the files of packages that it loads, also those that it l
 
 test.each([
   ["core image", core, () => listMemberPackageFiles(packageLists.core)],
-  ["full image", node, () => listMemberPackageFiles(packageLists.node)],
   ["sidecar", sidecar, () => sidecarPackageFiles.map((path) => join(sidecar, path))],
 ])("docs/security/README.md states the size of the %s", (row, image, listFiles) => {
-  const stated = readStatedSize(readFileSync(join(root, "docs/security/README.md"), "utf8"), row);
-  const measured = measureImage(image, listFiles());
-  const advice = `update the page, because the image has ${JSON.stringify(measured)}`;
-  expect(Math.abs(stated.lines / measured.lines - 1), advice).toBeLessThanOrEqual(0.02);
-  expect(stated.packages, advice).toBe(measured.packages);
-  expect(Math.abs(stated.mebibytes - measured.mebibytes), advice).toBeLessThanOrEqual(1);
+  expectStatedSize(row, image, listFiles());
 });
 
 test("scripts/README.md lists exactly the folders of which the sidecar has modules", () => {

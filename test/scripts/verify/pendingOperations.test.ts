@@ -3,108 +3,37 @@
 import * as AbiFunction from "ox/AbiFunction";
 import * as Hash from "ox/Hash";
 import * as Hex from "ox/Hex";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { workloadsAbi } from "../../../node/src/chain/abi/workloads.abi.ts";
 import { workloadsContract } from "../../../node/src/chain/contract/workloads.ts";
-import {
-  createRpcEndpoint,
-  type Endpoint,
-  RpcRefusal,
-} from "../../../node/src/chain/endpoints/rpc.ts";
+import { type Endpoint, RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
 import { unreachable } from "../../../node/src/chain/errors.ts";
 import { decodeData } from "../../../node/src/lib/abiDecoding.ts";
-import { factory } from "../../../scripts/contracts/factory.ts";
-import { timelockCreation } from "../../../scripts/contracts/plainTimelock.ts";
 import { timelockControllerAbi as timelockAbi } from "../../../scripts/contracts/timelockController.ts";
 import { checkTimelock } from "../../../scripts/doctor/timelock.ts";
 import { listStorage } from "../../../scripts/lib/listStorage.ts";
-import { currentBuild, releasedBuilds } from "../../../scripts/optional/contracts/builds/build.ts";
-import {
-  computeTimelockAddress,
-  governanceCreations,
-} from "../../../scripts/optional/contracts/governance.ts";
 import { readController } from "../../../scripts/verify/audit/readContractFacts.ts";
 import { main as verifyCommand } from "../../../scripts/verify/main.ts";
 import { checkMinDelay } from "../../../scripts/verify/timelock/checkMinDelay.ts";
 import { formatPending } from "../../../scripts/verify/timelock/describePending.ts";
-import { listPending, toUnreadOperations } from "../../../scripts/verify/timelock/listPending.ts";
+import { toUnreadOperations } from "../../../scripts/verify/timelock/listPending.ts";
 import {
-  computeBatchId,
   computeSlotHash,
   toBatch,
   zeroWord,
 } from "../../../scripts/verify/timelock/operationId.ts";
-import { type Anvil, startAnvil } from "../../support/anvil.ts";
-import { deployMembership, transact } from "../../support/membership.ts";
 import { patienceMs } from "../../support/patience.ts";
 import { serveHttp } from "../../support/servers.ts";
+import { daySeconds, delaySeconds, hash, multisig, useTimelockChain } from "./ownedContract.ts";
 
-const multisig = "0xf39fd6e51aad88f6f4ce6ab8827279cfffb92266";
-const daySeconds = 86_400;
-const delaySeconds = 2 * daySeconds;
-const hash = Hex.padLeft("0xc1");
 const allowCode = AbiFunction.encodeData(membershipAbi, "addComposeHash", [hash]);
 const incomplete = "the list of pending operations may be incomplete";
-let anvil: Anvil;
-let rpc: Endpoint;
-
-beforeAll(async () => {
-  anvil = await startAnvil();
-  rpc = createRpcEndpoint(anvil.url, 0, patienceMs);
-  await anvil.rpc("anvil_autoImpersonateAccount", [true]);
-});
-afterAll(() => anvil?.stop());
-
-async function send(from: string, to: string, data: Hex.Hex): Promise<void> {
-  await anvil.rpc("anvil_setBalance", [from, Hex.fromNumber(10n ** 20n)]);
-  await transact(anvil, { from, to, data });
-}
+const { anvil, rpc, send, deployOwned, storeOperation } = await useTimelockChain();
 
 async function passDays(days: number): Promise<void> {
   await anvil.rpc("evm_increaseTime", [days * daySeconds]);
   await anvil.rpc("evm_mine");
-}
-
-/** @param salt makes a timelock with the known code, at an address that does not prove its constructor */
-async function deployOwned(salt?: Hex.Hex) {
-  const deployed = await deployMembership(anvil, {
-    kmsRoot: multisig,
-    appId: multisig,
-    genesisSize: 3,
-  });
-  const contract = deployed.contract as Hex.Hex;
-  const { address: timelock, data } = timelockCreation(salt ?? contract, {
-    multisig,
-    delaySeconds,
-  });
-  const offer = (from: string, to: Hex.Hex) =>
-    send(from, contract, AbiFunction.encodeData(membershipAbi, "transferOwnership", [to]));
-  await send(multisig, factory, data);
-  await offer(multisig, timelock);
-  await send(timelock, contract, AbiFunction.encodeData(membershipAbi, "acceptOwnership"));
-  const list = (...endpoints: Endpoint[]) => listPending(endpoints, { contract });
-  return {
-    contract,
-    timelock,
-    list,
-    offerTo: (account: Hex.Hex) => offer(timelock, account),
-    async schedule(pairs: readonly (readonly [Hex.Hex, Hex.Hex])[], seconds = delaySeconds) {
-      const calls = pairs.map(([to, payload]) => ({ to, data: payload, value: 0n }));
-      const args = [...toBatch(calls, hash), BigInt(seconds)] as const;
-      await send(multisig, timelock, AbiFunction.encodeData(timelockAbi, "scheduleBatch", args));
-      return computeBatchId(calls, hash);
-    },
-    cancel: (id: Hex.Hex) =>
-      send(multisig, timelock, AbiFunction.encodeData(timelockAbi, "cancel", [id])),
-    findFailures: async (endpoint: Endpoint, ...acknowledged: Hex.Hex[]) =>
-      checkMinDelay(await list(endpoint), { seconds: delaySeconds, acknowledged }).failures,
-  };
-}
-
-function storeOperation(timelock: Hex.Hex, id: Hex.Hex, time: number): Promise<unknown> {
-  const slot = Hash.keccak256(Hex.concat(id, Hex.padLeft("0x01")));
-  return anvil.rpc("anvil_setStorageAt", [timelock, slot, Hex.fromNumber(time, { size: 32 })]);
 }
 
 type Plan = {
@@ -274,8 +203,8 @@ test("events that do not match an operation's id are not shown as its calls", as
   expect((await list({ ...rpc, call })).operations).toMatchObject([{ id, calls: null }]);
 });
 
-test("a pending owner must be a known timelock too, such as any release's governance", async () => {
-  const { contract, offerTo, list, findFailures } = await deployOwned();
+test("a pending owner must be a known timelock too", async () => {
+  const { offerTo, findFailures } = await deployOwned();
   await offerTo(multisig);
   expect(await findFailures(rpc)).toEqual([`the pending owner ${multisig} is not a timelock`]);
 
@@ -287,18 +216,6 @@ test("a pending owner must be a known timelock too, such as any release's govern
     expect.stringContaining("its code is unknown"),
     incomplete,
   ]);
-
-  for (const [index, build] of [...releasedBuilds(), currentBuild].entries()) {
-    const founder = Hex.fromNumber(index + 1, { size: 20 });
-    const creations = governanceCreations(contract, founder, currentBuild.votes.pace, build);
-    for (const { data } of creations) await send(multisig, factory, data);
-    const timelock = computeTimelockAddress(creations[1].address);
-    await offerTo(timelock);
-    await storeOperation(timelock, hash, 2);
-    expect(await findFailures(rpc)).toHaveLength(1);
-    expect(await findFailures(rpc, hash)).toEqual([]);
-  }
-  expect(formatPending(await list(rpc)).join()).toMatch(/has expired.*the proposal guardian/);
 });
 
 test.for([

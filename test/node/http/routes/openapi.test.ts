@@ -49,19 +49,6 @@ test("the document lists exactly the routes that are served", async () => {
   expect(described).toContain("PUT /flags/{name}");
 });
 
-test("each query parameter that a summary names is declared", async () => {
-  type Operation = { readonly summary: string; readonly parameters?: readonly { name: string }[] };
-  const { paths } = await fetchDocument();
-  const operations = Object.values(paths).flatMap((path) => Object.values(path)) as Operation[];
-  const named = operations.flatMap(({ summary, parameters = [] }) =>
-    [...summary.matchAll(/[?&](\w+)/g)].map(([, name]) => {
-      return { summary, name, isDeclared: parameters.some((item) => item.name === name) };
-    }),
-  );
-  expect(named.map(({ name }) => name)).toContain("tail");
-  expect(named.filter(({ isDeclared }) => !isDeclared)).toEqual([]);
-});
-
 test("a command's OpenAPI entry describes its body, its idempotency key and the permission that it needs", async () => {
   const { paths } = await fetchDocument();
   const put = paths["/flags/{name}"]?.put;
@@ -86,45 +73,6 @@ test("a query's OpenAPI entry marks its required parameters", async () => {
     { name: "at", in: "query", required: false },
     { name: "consistency", in: "query" },
   ]);
-});
-
-test("an alias's OpenAPI entry has the input of its target route, under the alias's field names", async () => {
-  const { paths } = await fetchDocument();
-  expect(paths["/api/tokenomics/balance"]?.get?.parameters).toMatchObject([
-    { name: "address", in: "query", required: true },
-    { name: "consistency", in: "query" },
-  ]);
-  const requestSchema = (path: string, method: "put" | "post") => {
-    const { requestBody } = paths[path]?.[method] ?? {};
-    return (requestBody as { content: { "application/json": { schema: object } } }).content[
-      "application/json"
-    ].schema;
-  };
-  const querySchema = requestSchema("/api/nodes/query", "post");
-  expect(querySchema).toMatchObject({
-    properties: { minVram: { description: expect.stringContaining("MB") }, offset: {} },
-  });
-  expect(querySchema).not.toHaveProperty("properties.skip");
-  expect(requestSchema("/api/idle-compute/devices", "post")).toMatchObject({
-    properties: { whenIdle: { default: true } },
-    required: expect.arrayContaining(["by"]),
-  });
-  const statusSchema = (status: string, field: object) => ({
-    properties: { status: { const: status }, ...field },
-  });
-  expect(requestSchema("/api/jobs/{id}/status", "put")).toMatchObject({
-    oneOf: expect.arrayContaining([
-      expect.objectContaining({ required: expect.arrayContaining(["status", "worker"]) }),
-      expect.objectContaining(statusSchema("expired", {})),
-    ]),
-  });
-});
-
-test("an alias that reshapes its target's response describes the new shape", async () => {
-  const { paths } = await fetchDocument();
-  const schema = ["responses", "200", "content", "application/json", "schema"];
-  expect(paths["/api/nodes/{address}"]?.get).toHaveProperty([...schema, "properties", "vram"]);
-  expect(paths["/api/reputation/{address}/jobs"]?.get).toHaveProperty(schema, {});
 });
 
 test("a recursive schema's references are relative to its place in the document", async () => {

@@ -2,7 +2,6 @@ import { expect, test } from "vitest";
 import { service, table, z } from "../../../../node/src/framework/service.ts";
 import { createApp } from "../../../../node/src/http/app.ts";
 import { inBothCases } from "../../../../node/src/http/routes/snakeCaseResponses.ts";
-import { services } from "../../../../node/src/services/registry.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { fixture } from "../fixture.ts";
 
@@ -23,21 +22,6 @@ test.each([
 ])("user-defined names are left unchanged: %j", (value) => {
   expect(inBothCases(value)).toEqual(value);
 });
-
-test.each(["/api/v1/workers/stats/overview", "/api/idle-compute/stats"])(
-  "the response of %s has snake_case fields only if SNAKE_CASE is set",
-  async (path) => {
-    const sendRequest = (hasSnakeCase: boolean, method = "GET") =>
-      createApp({ ...fixture(), services, hasSnakeCase }).request(path, { method });
-    const camelCaseBody = (await (await sendRequest(false)).json()) as object;
-    expect(camelCaseBody).not.toHaveProperty("jobs_completed");
-    expect(await (await sendRequest(true)).json()).toMatchObject({
-      ...camelCaseBody,
-      jobs_completed: 0,
-    });
-    expect((await sendRequest(true, "HEAD")).status).toBe(200);
-  },
-);
 
 test("a stream's state gets snake_case names, even if it has many pieces", async () => {
   const own = [

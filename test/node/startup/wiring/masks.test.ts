@@ -66,7 +66,7 @@ test.each(["right", "wrong"])(
   },
 );
 
-test("no file shows a large value or an upload", async () => {
+test("no file shows a large value", async () => {
   const node = await createTestBed(simulator).serve({ SERVICES_ON: "all" });
   const { dataDir } = node.config;
   await until(async () =>
@@ -77,11 +77,10 @@ test("no file shows a large value or an upload", async () => {
   const value = btoa(text.repeat(100));
   for (const key of ["a", "b"].map(btoa))
     expect((await node.request("POST /v3/kv/put", { key, value })).status).toBe(200);
-  expect((await node.request("POST /api/v1/content", { text })).status).toBe(200);
   await node.stop();
 
   const files = listAllFiles(dataDir);
   const withText = files.filter((path) => readUnmasked(path).includes(text));
-  expect(new Set(withText.map(getKind))).toEqual(new Set([".segment", ".values", ".masked"]));
+  expect(new Set(withText.map(getKind))).toEqual(new Set([".segment", ".values"]));
   for (const path of files) expect(readFileSync(path).includes(text), path).toBe(false);
 });

@@ -1,8 +1,9 @@
 /** Every variable either has a test of its effect on a running node in this folder, or is listed here. */
-import { globSync, readFileSync } from "node:fs";
+
 import { expect, test } from "vitest";
 import { variableNames } from "../../../../node/src/config/config.ts";
 import type { VariableName } from "./testBed.ts";
+import { deploymentVariables, listTestedVariables } from "./testedVariables.ts";
 
 /** If the node ignored one of these, it would accept, reveal and lose nothing that it otherwise would not. */
 const guardingNothing: Readonly<Record<string, readonly VariableName[]>> = {
@@ -32,16 +33,11 @@ const guardingNothing: Readonly<Record<string, readonly VariableName[]>> = {
   ],
 };
 
-/** The title of a variable's test begins with its name, as in "TLS_CERT, TLS_KEY: …". */
-function listTestedVariables(): readonly string[] {
-  return globSync(`${import.meta.dirname}/*.test.ts`).flatMap((path) =>
-    [...readFileSync(path, "utf8").matchAll(/^(?:test|linuxTest)\(\s*"([A-Z0-9_, ]+): /gm)].flatMap(
-      ([, names = ""]) => names.split(", "),
-    ),
-  );
-}
-
 test("each variable is either tested in a running node, or listed as guarding nothing", () => {
-  const covered = [...new Set(listTestedVariables()), ...Object.values(guardingNothing).flat()];
+  const covered = [
+    ...new Set(listTestedVariables(import.meta.dirname)),
+    ...deploymentVariables,
+    ...Object.values(guardingNothing).flat(),
+  ];
   expect(covered.toSorted()).toEqual(variableNames.toSorted());
 });

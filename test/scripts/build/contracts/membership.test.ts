@@ -34,7 +34,7 @@ import {
   receiptVerifierAbi,
   receiptVerifierBytecode,
 } from "../../../../scripts/contracts/receiptVerifier.ts";
-import { releasedBuilds } from "../../../../scripts/optional/contracts/builds/build.ts";
+import { optional } from "../../../../scripts/optionalSystems.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { sampleProof as stateProofOf } from "../../verify/receipts/samples.ts";
 import { buildKeyProof, signedTypes } from "./signing.ts";
@@ -131,10 +131,15 @@ test("two of three members end the mandate with signatures that anyone can submi
   expect(await contract.read.cluster()).toMatchObject({ mandate: 2n, leader: 2 });
 });
 
-test.each([
+/** The bytecode of earlier releases is kept with the optional systems, whose job books use it. */
+const releasedVerifiers = (optional.builds?.releasedBuilds() ?? [])
+  .slice(1, 2)
+  .map(({ bytecode: { receiptVerifier = "0x" } }) => ["0.2.0", receiptVerifier] as const);
+
+test.each<readonly [string, Hex]>([
   ["this release", receiptVerifierBytecode],
-  ["0.2.0", releasedBuilds()[1]?.bytecode.receiptVerifier ?? "0x"],
-] as const)(
+  ...releasedVerifiers,
+])(
   "the receipt verifier of %s accepts entries and keys under a checkpoint that a quorum signed",
   async (_release, bytecode) => {
     const id = await chain.snapshot();

@@ -1,49 +1,18 @@
 /** `deploy --recover` with a provider and by hand: copies of the folder, changes of mind, and other owners. */
-import { execFileSync } from "node:child_process";
+
 import { readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import * as AbiFunction from "ox/AbiFunction";
 import { expect, test } from "vitest";
-import { membershipReader } from "../../../../scripts/contracts/membership.ts";
-import {
-  fileNames,
-  readDeployment,
-  writeDeployment,
-} from "../../../../scripts/deploymentState/deployment.ts";
-import { foundryProgram } from "../../../../scripts/lib/foundry.ts";
-import { computeTimelockAddress } from "../../../../scripts/optional/contracts/governance.ts";
+import { fileNames, writeDeployment } from "../../../../scripts/deploymentState/deployment.ts";
 import { expectExit } from "../../../support/expectExit.ts";
 import { useDeployBed } from "../bed/deployBed.ts";
 import { copyFolder, restoreFolder } from "../bed/process.ts";
 import { getMemberName, toCvms } from "../bed/world.ts";
+import { operateByHand } from "./byHand.ts";
 
 const bed = await useDeployBed();
-
-function deployByHand(...args: readonly string[]) {
-  const files = ["--dir", bed.dir, "--record", bed.record];
-  return bed.run(["deploy", ...files, "--unlocked", bed.operator, "--yes", ...args]);
-}
-
-async function readSaved() {
-  return (await readDeployment(bed.dir)) ?? expect.fail();
-}
-
-/** @returns the backups of two days */
-async function loseClusterWithoutProvider(owner: "account" | "timelock") {
-  await bed.reset({ members: 1, owner });
-  const earlier = await bed.backUp("yesterday.backup");
-  await bed.pass(86_400);
-  const file = await bed.backUp();
-  const { hosting: _, ...byHand } = await readSaved();
-  await writeDeployment(bed.dir, byHand);
-  // Without Phala Cloud's fields, the file has another hash.
-  const allowing = await deployByHand();
-  if (owner === "timelock") await bed.approve(allowing);
-  expectExit(await deployByHand(), 0);
-  const lost = bed.getCvm("node1");
-  await bed.deleteCvms();
-  return { earlier, file, lost };
-}
+const { deployByHand, readSaved, loseClusterWithoutProvider, recover } = operateByHand(bed);
 
 test("an old copy of the folder recovers the cluster, and is the only one that works afterwards", async () => {
   await bed.reset({ members: 1 });
@@ -116,30 +85,11 @@ test("by hand, a declaration can be given up, changed, and scheduled again after
   expect(await bed.countRecoveries()).toBe(2);
 });
 
-test("by hand, the printed calls declare a recovery for another account or a governance, but not for another cluster", async () => {
+test("by hand, the printed calls declare a recovery for another account, but not for another cluster", async () => {
   const { file } = await loseClusterWithoutProvider("account");
   const saved = await readSaved();
-  const contract = await bed.readContract();
-  const reader = membershipReader(bed.chain.rpc, contract);
-  async function recover(number: number, printedCall: RegExp): Promise<void> {
-    const args = ["--recover", file, "--recovery-number", `${number}`];
-    const { stdout } = expectExit(await deployByHand(...args), 1);
-    for (const [, words] of stdout.matchAll(printedCall)) {
-      const output = execFileSync("sh", ["-c", `"$0" calldata ${words}`, foundryProgram("cast")]);
-      const data = output.toString().trim() as `0x${string}`;
-      await bed.chain.send({ from: await reader.owner(), to: contract, data });
-    }
-    expectExit(await deployByHand(...args), 0, "No transactions are needed");
-    expect(await bed.countRecoveries()).toBe(number);
-  }
   await bed.handOver(bed.multisig);
-  await recover(1, /^ +call +(.*)$/gm);
-
-  await deployByHand("--governed", bed.operator);
-  const { governance = expect.fail() } = (await readSaved()).contracts;
-  await bed.handOver(computeTimelockAddress(governance));
-  await recover(2, /--call \w+ (.*?)(?= --)/g);
-  expect(await reader.spareTokens(bed.operator, 9)).toHaveLength(1);
+  await recover(file, 1, /^ +call +(.*)$/gm);
 
   await writeDeployment(bed.dir, { ...saved, contract: null });
   expectExit(await deployByHand(), 0);

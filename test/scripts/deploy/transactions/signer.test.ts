@@ -5,7 +5,6 @@ import { writeFile } from "node:fs/promises";
 import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { createRpcEndpoint, type Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
-import { ballotToSign } from "../../../../node/src/optional/governance/ballot.ts";
 import type { Step } from "../../../../scripts/deploy/plan/planTypes.ts";
 import { confirm } from "../../../../scripts/deploy/transactions/confirm.ts";
 import { confirmAndSend } from "../../../../scripts/deploy/transactions/confirmAndSend.ts";
@@ -215,12 +214,29 @@ test("a password file may have a byte-order mark and blank lines, and must be UT
 test("a keystore's typed-data signature equals the development chain's signature for the same account", async () => {
   const { options } = await importKeystore(temporaryFolder());
   const [, keystore = "", , passwordFile = ""] = options;
-  const governor = { chainId: 31_337, governor: wallet };
-  const vote = { proposal: `${2n ** 256n - 1n}`, side: "for", voter: account, nonce: "0" } as const;
+  const ballot = {
+    domain: { name: "ClusterGovernor", version: "1", chainId: 31_337, verifyingContract: wallet },
+    types: {
+      EIP712Domain: [
+        { name: "name", type: "string" },
+        { name: "version", type: "string" },
+        { name: "chainId", type: "uint256" },
+        { name: "verifyingContract", type: "address" },
+      ],
+      Ballot: [
+        { name: "proposalId", type: "uint256" },
+        { name: "support", type: "uint8" },
+        { name: "voter", type: "address" },
+        { name: "nonce", type: "uint256" },
+      ],
+    },
+    primaryType: "Ballot",
+    message: { proposalId: `${2n ** 256n - 1n}`, support: 1, voter: account, nonce: "0" },
+  };
   const rpc = createRpcEndpoint(anvil.url, 0, patienceMs);
   const signedBy = async (by: Partial<SignerOptions>) => {
     const signer = await openSigner({ ...noSigner, ...by }, { rpc, priceMax: gwei });
-    return await signer?.signTyped(ballotToSign(governor, vote));
+    return await signer?.signTyped(ballot);
   };
   const signed = await signedBy({ keystore, passwordFile });
   expect(signed).toMatch(/^0x[0-9a-f]{130}$/);

@@ -3,19 +3,10 @@ import * as AbiFunction from "ox/AbiFunction";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
 import { createRpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
-import { decodeResult } from "../../../../node/src/lib/abiDecoding.ts";
 import { membershipReader } from "../../../../scripts/contracts/membership.ts";
 import { openOutbox } from "../../../../scripts/contracts/outbox.ts";
-import { receiptVerifierAbi } from "../../../../scripts/contracts/receiptVerifier.ts";
 import { retire, takeBack } from "../../../../scripts/contracts/tokens.ts";
 import { type Deployment, setUp } from "../../../../scripts/local/chain/setup.ts";
-import { developmentBookCreation } from "../../../../scripts/optional/contracts/deploymentBook.ts";
-import {
-  developmentGovernanceCreation,
-  readGovernanceAddresses,
-} from "../../../../scripts/optional/contracts/governance.ts";
-import { jobBookAbi } from "../../../../scripts/optional/contracts/jobBook.abi.ts";
-import { computeJobAddresses } from "../../../../scripts/optional/contracts/jobBook.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { patienceMs } from "../../../support/patience.ts";
 import { type Simulator, startSimulator } from "../../../support/simulator.ts";
@@ -71,44 +62,11 @@ test("the operator holds every membership token, and each token is assigned to o
   }
 });
 
-test("the operator owns the contract, and governance can take over its ownership by a vote", async () => {
-  const { contract } = await run(1, null);
-  const [operator] = await anvil.rpc<readonly string[]>("eth_accounts");
-  expect(await readAddress(contract, AbiFunction.encodeData(getters.owner))).toBe(operator);
-  const { timelock } = await readGovernanceAddresses(
-    endpoint(),
-    developmentGovernanceCreation(contract).address,
-  );
-  expect(await readAddress(contract, AbiFunction.encodeData(getters.pendingOwner))).toBe(timelock);
-});
-
 test("a repeated set-up sends nothing", async () => {
   const { contract } = await run(3, null);
   const block = await anvil.rpc<string>("eth_blockNumber");
   expect(await run(3, contract)).toMatchObject({ contract, deployed: false });
   expect(await anvil.rpc<string>("eth_blockNumber")).toBe(block);
-});
-
-test("the set-up deploys a job book whose verifier is bound to this cluster", async () => {
-  const { contract } = await run(3, null);
-  const { jobBook, receiptVerifier } = computeJobAddresses(contract);
-  const verifier = AbiFunction.fromAbi(jobBookAbi, "VERIFIER");
-  expect(await readAddress(jobBook, AbiFunction.encodeData(verifier))).toBe(receiptVerifier);
-  const membership = AbiFunction.fromAbi(receiptVerifierAbi, "MEMBERSHIP");
-  expect(await readAddress(receiptVerifier, AbiFunction.encodeData(membership))).toBe(contract);
-
-  const settlementKey = AbiFunction.fromAbi(jobBookAbi, "settlementKey");
-  const data = AbiFunction.encodeData(settlementKey, [17n]);
-  const response = await anvil.rpc<`0x${string}`>("eth_call", [{ to: jobBook, data }, "latest"]);
-  const key = `dstack-cluster/jobs/settlements/${jobBook}/17/0x${"0".repeat(64)}`;
-  expect(decodeResult(settlementKey, response)).toBe(key);
-});
-
-test("the set-up deploys a deployment book that the operator owns", async () => {
-  const { contract } = await run(3, null);
-  const owner = AbiFunction.encodeData(getters.owner);
-  const { address: book } = developmentBookCreation(contract);
-  expect(await readAddress(book, owner)).toBe(await readAddress(contract, owner));
 });
 
 test("a node that is new to a contract gets a token of its own", async () => {
