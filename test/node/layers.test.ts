@@ -119,19 +119,18 @@ describe("import cycles", () => {
 });
 
 test("only the tables import the optional systems", () => {
-  const importers = ["node", "scripts", "simulator"]
+  const importers = ["node", "scripts", "simulator", "test"]
     .flatMap(listImports)
     .filter(({ from, to }) => to.includes("/optional/") && !from.includes("/optional/"))
     // The examples are users' programs. The console's pages take only types, through one file.
     .filter(({ from }) => !/^(?:scripts\/examples\/|node\/browser\/responses\.ts)/.test(from));
-  expect(new Set(importers.map(({ from }) => from))).toEqual(
-    new Set([nodeTable, hookTable, commandTable]),
-  );
+  const tables = [nodeTable, hookTable, commandTable];
+  expect(importers.filter(({ from }) => !tables.includes(from)).map(format)).toEqual([]);
 });
 
-test("no contract of the core imports an optional one", () => {
-  const importers = globSync("contracts/src/**/*.sol").filter((file) =>
-    readSpecifiers(file).some((specifier) => specifier.includes("optional/")),
+test("no contract or contract's test of the core imports an optional one", () => {
+  const importers = globSync("contracts/{src,test}/**/*.sol", { exclude: ["**/optional"] }).filter(
+    (file) => readSpecifiers(file).some((specifier) => specifier.includes("optional/")),
   );
   expect(importers).toEqual([]);
 });
