@@ -74,7 +74,7 @@ export async function findUnusedPort(): Promise<number> {
   return port;
 }
 
-function resolveNamesTo(...addresses: readonly string[]): void {
+export function resolveNamesTo(...addresses: readonly string[]): void {
   const found = addresses.map((address) => ({ address, family: 4 }));
   const lookup = (_name: string, _options: object, done: (...result: unknown[]) => void) =>
     setImmediate(done, null, found);

@@ -20,7 +20,13 @@ import { createAuthority } from "../../support/authority.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { patienceMs } from "../../support/patience.ts";
 import { listenLocally, serveHttp } from "../../support/servers.ts";
-import { findUnusedPort, login, startProxy, testHttpClients } from "./httpClients.ts";
+import {
+  findUnusedPort,
+  login,
+  resolveNamesTo,
+  startProxy,
+  testHttpClients,
+} from "./httpClients.ts";
 
 const model = { fmspc: "00".repeat(6), authority: "platform" } as const;
 

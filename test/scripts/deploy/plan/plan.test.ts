@@ -1,116 +1,23 @@
 /** Plans against the real contracts: missing steps, costs, and that a run can continue from any point. */
-import * as Hex from "ox/Hex";
-import { afterAll, beforeAll, expect, test } from "vitest";
-import { createRpcEndpoint, type Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+
+import { expect, test } from "vitest";
 import type { RecoveryPlan } from "../../../../scripts/backup/planRecovery.ts";
-import { encodeMembershipCreation } from "../../../../scripts/deploy/plan/creation.ts";
 import { planDeployment } from "../../../../scripts/deploy/plan/plan.ts";
-import type { DesiredState, Step } from "../../../../scripts/deploy/plan/planTypes.ts";
+import type { DesiredState } from "../../../../scripts/deploy/plan/planTypes.ts";
 import { readChain } from "../../../../scripts/deploy/plan/readChain.ts";
 import { planRecoverySteps } from "../../../../scripts/deploy/recovery/recoverySteps.ts";
 import { sendSteps } from "../../../../scripts/deploy/transactions/sendSteps.ts";
-import type { Receipt, Signer } from "../../../../scripts/deploy/transactions/signer.ts";
-import { findVoteContracts } from "../../../../scripts/deploy/transactions/votes.ts";
-import type { Address, Bytes32 } from "../../../../scripts/deploymentState/deployment.ts";
-import { kmsReader } from "../../../../scripts/deploymentState/kms.ts";
+import type { Address } from "../../../../scripts/deploymentState/deployment.ts";
 import type { Membership } from "../../../../scripts/deploymentState/membership.ts";
-import { type Anvil, startAnvil } from "../../../support/anvil.ts";
-import { deployKms, type Kms } from "../../../support/kms.ts";
-import { transact } from "../../../support/membership.ts";
-import { patienceMs } from "../../../support/patience.ts";
-import { blankDeployment } from "../samples.ts";
+import { makeAddress, makeHash, noLog, usePlanBed } from "./planBed.ts";
 
-const makeHash = (digits: string): Bytes32 => `0x${digits.repeat(32)}`;
-const makeAddress = (digits: string): Address => `0x${digits.repeat(20)}`;
-const ether = 10n ** 18n;
-const noLog = () => undefined;
-let anvil: Anvil;
-let kms: Kms;
-let rpc: Endpoint;
-let owner: Address;
-
-beforeAll(async () => {
-  anvil = await startAnvil();
-  kms = await deployKms(anvil);
-  rpc = createRpcEndpoint(anvil.url, 0, patienceMs);
-  [owner] = (await anvil.rpc<readonly Address[]>("eth_accounts")) as readonly [Address];
-});
-afterAll(() => anvil?.stop());
-
-/** A deployment whose contract does not exist yet. */
-async function createDesiredState(): Promise<DesiredState> {
-  const creation = { salt: Hex.random(32), owner };
-  const kmsRoot = await kmsReader(rpc, kms.address as Address).root();
-  const { contract } = encodeMembershipCreation({ ...creation, kmsRoot, genesisSize: 2 });
-  const composeHashes = [makeHash("c1")];
-  return {
-    composeHashes,
-    prune: false,
-    despiteSilence: false,
-    funds: ether,
-    deployment: {
-      ...blankDeployment,
-      chainId: 31_337,
-      kms: kms.address as Address,
-      contract,
-      creation,
-      devices: [makeHash("d1")],
-      osImages: [kms.osImageHash as Bytes32],
-      composeHashes,
-      members: { node1: makeAddress("a1"), node2: null },
-      jobBook: true,
-      founder: makeAddress("f0"),
-    },
-  };
-}
-
-async function planMissingSteps(desired: DesiredState) {
-  const code = await anvil.rpc<string>("eth_getCode", [desired.deployment.contract, "latest"]);
-  return planDeployment(
-    desired,
-    await readChain(rpc, desired, { isDeployed: code !== "0x", owner }),
-  );
-}
-
-/** Signs with the chain's own account instead of a keystore. */
-function chainSigner(
-  sent: (step: Step, receipt: Receipt) => void = () => undefined,
-): Pick<Signer, "address" | "send"> {
-  return {
-    address: owner,
-    async send(step) {
-      const { to, data, value } = step;
-      const receipt = await transact(anvil, { from: owner, to, data, value: hex(value) });
-      const { transactionHash: hash, gasUsed, effectiveGasPrice: price } = receipt;
-      const paid = { hash, gasUsed: BigInt(gasUsed), price: BigInt(price) };
-      sent(step, paid);
-      return paid;
-    },
-  };
-}
-const hex = (value: bigint | number) => `0x${value.toString(16)}`;
+const { rpc, owner, createDesiredState, planMissingSteps, chainSigner, expectCompletePlan } =
+  await usePlanBed();
 
 test("each step uses between a third and all of its planned gas, and the plan is complete", async () => {
   const desired = await createDesiredState();
-  const { steps, problems } = await planMissingSteps(desired);
-  expect(problems).toEqual([]);
-  const shares: [string, number][] = [];
-  const signer = chainSigner((step, { gasUsed }) => {
-    shares.push([step.what, Number(gasUsed) / Number(step.gas)]);
-  });
-  expect(await sendSteps(rpc, steps, { signer, log: noLog })).toEqual([]);
-  expect(shares).toHaveLength(14);
-  expect(shares.filter(([, share]) => share > 1 || share < 1 / 3)).toEqual([]);
-  expect(await planMissingSteps(desired)).toEqual({
-    steps: [],
-    delayedTokens: [],
-    admissions: ["lend token 2 to node2", "fund node2's wallet"].map((what) =>
-      expect.objectContaining({ what }),
-    ),
-    refusals: [],
-    problems: [],
-    later: [],
-  });
+  const deployment = { ...desired.deployment, jobBook: false, founder: null };
+  await expectCompletePlan({ ...desired, deployment }, 9);
 });
 
 test("a deployment that is interrupted after any step resumes with the next one", async () => {
@@ -232,53 +139,6 @@ test("a member's removal is requested by its token's holder, regardless of the c
   };
   const { steps } = planDeployment(gone, { ...found, membership });
   expect(steps.find(({ what }) => what.startsWith("request"))?.by).toBe(holder);
-});
-
-test("no vote to mint a token is proposed while a member that has one is being removed", async () => {
-  const { deployment, ...desired } = await createDesiredState();
-  const [old, next, other, holder] = ["a1", "a2", "b1", "0d"].map(makeAddress) as [
-    ...[Address, Address, Address, Address],
-  ];
-  const members = { node1: other, node2: next };
-  const replaced = { ...desired, deployment: { ...deployment, members, lost: [old] } };
-  const found = await readChain(rpc, replaced, { isDeployed: false, owner });
-  const timelock = findVoteContracts(deployment)?.timelock ?? owner;
-  const planWhile = (
-    standing: "active" | "pending" | "left",
-    remainingWallets: readonly Address[],
-  ) => {
-    const nodes = new Map([
-      [other, { standing: "active", tokenId: 1n }],
-      [old, { standing, tokenId: 2n }],
-    ] as const);
-    const tokens = [other, old].map((wallet, at) => {
-      return { id: BigInt(at + 1), holder, wallet, revoked: false };
-    });
-    const overrides = { owner: timelock, tokenCount: 2n, nodes, tokens, remainingWallets };
-    const membership = { ...found.membership, ...overrides };
-    const { steps, ...rest } = planDeployment(replaced, { ...found, membership });
-    const tokenSteps = steps.filter(({ what }) => /token \d|removal/.test(what));
-    return { ...rest, steps: tokenSteps.map(({ what, by }) => [what, by]) };
-  };
-  const removal = [`request the removal of ${old}`, holder];
-  const returned = [
-    [`take back token 2, of ${old}`, holder],
-    [`lend token 2 to node2, ${next}`, holder],
-  ];
-  const waits = {
-    later: [expect.stringMatching(`^Once the leader has removed ${old}, run this again`)],
-    problems: ["node2 gets token 2 once the leader has removed its present member"],
-  };
-  expect(planWhile("active", [other, old])).toMatchObject({ ...waits, steps: [removal] });
-  expect(planWhile("active", [other])).toMatchObject({ ...waits, steps: [] });
-  const done = { later: [], problems: [] };
-  expect(planWhile("left", [other])).toMatchObject({ ...done, steps: returned });
-  // Registered again but not a member yet: it leaves as soon as it is asked to.
-  const again = planWhile("pending", [other, old]);
-  expect(again).toMatchObject({ ...done, steps: [removal, ...returned] });
-  // The last member stays, so its token is not released.
-  const last = planWhile("active", [old]);
-  expect(last.steps).toEqual([removal, ["mint token 3, for node2", timelock]]);
 });
 
 test("a contract creation that leaves no contract stops all later steps", async () => {
