@@ -4,7 +4,7 @@ import { listAllRanges } from "./ranges.ts";
 
 test("every numeric option accepts both ends of its stated range, and nothing beyond them", async () => {
   const ranges = await listAllRanges();
-  expect(ranges.length).toBeGreaterThan(100);
+  expect(ranges.length).toBeGreaterThan(80);
   expect(ranges.map(({ name }) => name)).toEqual(
     expect.arrayContaining(["restore bump-revision", "soak hours"]),
   );

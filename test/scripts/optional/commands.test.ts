@@ -50,7 +50,8 @@ test("governance refuses an address whose checksum is wrong", async () => {
   expect(await runCommand(["governance", "claim", mistyped])).toMatchObject({ code: 2, complaint });
 });
 
-test("the test of numeric options finds the arguments of subcommands", async () => {
+test("the test of numeric options also finds those of these commands", async () => {
   const names = (await listAllRanges()).map(({ name }) => name);
+  expect(names.length).toBeGreaterThan(100);
   expect(names).toContain("deployment rollback to");
 });
