@@ -18,12 +18,14 @@ type Artefact = {
 
 const standIns = ["DevelopmentKms", "DevelopmentApp"];
 const standInSources = standIns.map((name) => `contracts/test/support/${name}.sol`);
+/** No contract of the core imports it. */
+const timelockSource = "node_modules/@openzeppelin/contracts/governance/TimelockController.sol";
 const example = "scripts/examples/auction/Escrow";
 
 function main(): void {
   const { values } = parseArgs({ options: { check: { type: "boolean", default: false } } });
   // Skips the Solidity tests: after a contract changes, they may not compile until they are updated.
-  const sources = ["contracts/src", ...standInSources, `${example}.sol`];
+  const sources = ["contracts/src", ...standInSources, timelockSource, `${example}.sol`];
   execFileSync(foundryProgram("forge"), ["build", ...sources], {
     cwd: root,
     stdio: ["ignore", "ignore", "inherit"],
