@@ -19,7 +19,7 @@ import { getDeviceId } from "../../../scripts/local/rehearsal/kms.ts";
 import { newerImage } from "../../../scripts/local/rehearsal/simulatedImages.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { patienceMs } from "../../support/patience.ts";
-import { readMultisigCall } from "./bed/advice.ts";
+import { readDeviceOptions, readMultisigCall } from "./bed/advice.ts";
 import { delaySeconds, useDeployBed } from "./bed/deployBed.ts";
 import { addHolderMember } from "./bed/holders.ts";
 
@@ -42,12 +42,6 @@ async function listWarnings() {
 
 async function listDevices(): Promise<readonly Bytes32[]> {
   return (await listAllowedEntries(bed.chain.rpc, await bed.readContract()))?.devices ?? [];
-}
-
-function readDeviceOptions(text = ""): readonly string[] {
-  return (text.match(/--device 0x\w+/g) ?? expect.fail(text)).flatMap((option) =>
-    option.split(" "),
-  );
 }
 
 test("three members on two machines pass, until the account is full or the image is delisted", async () => {
@@ -116,8 +110,6 @@ test("a handover allows the spare machine that its plan offers, and a replacemen
   await bed.reset({ machines: 4 });
   const handover = ["--timelock", bed.multisig, "--timelock-delay", "2d"];
   const spares = readDeviceOptions((await bed.deploy([...handover, "--dry-run"])).stdout);
-  const governed = await bed.deploy(["--governed", bed.operator, "--dry-run"]);
-  expect(readDeviceOptions(governed.text)).toEqual(spares);
   expect(await bed.deployFully([...handover, ...spares])).toHaveLength(2);
   expect(await listWarnings()).toEqual([]);
   await bed.killHost(bed.getCvm("node2").machine);

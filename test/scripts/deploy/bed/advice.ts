@@ -1,4 +1,5 @@
 /** Reads what a run tells the operator about a timelock. */
+import { expect } from "vitest";
 import type { RunResult } from "./process.ts";
 
 /** @returns null unless the run asks the multisig to send a call */
@@ -23,4 +24,10 @@ export function readErrors({ stderr }: RunResult): readonly string[] {
   return stderr
     .split("\n")
     .filter((line) => line.startsWith("error: ") && !line.includes("wait for its timelock"));
+}
+
+export function readDeviceOptions(text = ""): readonly string[] {
+  return (text.match(/--device 0x\w+/g) ?? expect.fail(text)).flatMap((option) =>
+    option.split(" "),
+  );
 }

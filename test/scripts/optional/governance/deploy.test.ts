@@ -5,6 +5,7 @@ import { membershipReader } from "../../../../scripts/contracts/membership.ts";
 import { readDeployment } from "../../../../scripts/deploymentState/deployment.ts";
 import { computeTimelockAddress } from "../../../../scripts/optional/contracts/governance.ts";
 import { expectExit } from "../../../support/expectExit.ts";
+import { readDeviceOptions } from "../../deploy/bed/advice.ts";
 import { useDeployBed } from "../../deploy/bed/deployBed.ts";
 import { operateByHand } from "../../deploy/recovery/byHand.ts";
 
@@ -37,4 +38,12 @@ test("by hand, the printed calls declare a recovery for a governance", async () 
   await bed.handOver(computeTimelockAddress(governance));
   await recover(file, 2, /--call \w+ (.*?)(?= --)/g);
   expect(await reader.spareTokens(bed.operator, 9)).toHaveLength(1);
+});
+
+test("a handover to governance offers the same spare machine as one to a timelock", async () => {
+  await bed.reset({ machines: 4 });
+  const handover = ["--timelock", bed.multisig, "--timelock-delay", "2d"];
+  const spares = readDeviceOptions((await bed.deploy([...handover, "--dry-run"])).stdout);
+  const governed = await bed.deploy(["--governed", bed.operator, "--dry-run"]);
+  expect(readDeviceOptions(governed.text)).toEqual(spares);
 });
