@@ -165,6 +165,10 @@ function predictedColdStart(set: SetStage): void {
   original.pause();
   chain.repair();
   wake(stage, clone);
+  stage.until("a cold start", () => chain.head().coldMandate > 0);
+  // The clone must read it first. Otherwise B may sign the checkpoint before it promises, which voids the cold start.
+  for (const each of [clone, stage.process(b)])
+    each.input({ kind: "view", view: chain.newestView() });
   stage.untilActive(clone);
   assert.deepEqual(chain.newestView().beginnings, beginnings);
   stage.run(5);
