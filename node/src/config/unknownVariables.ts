@@ -3,11 +3,8 @@
 /** Variables with these prefixes are probably meant for this program. Kubernetes sets some, such as `PCCS_PORT`. */
 const ownPrefixes =
   /^(?:ANCHOR|ATTESTATION|COLLATERAL|CHECKPOINT|HEARTBEAT|PCCS|QUOTE|REATTEST|REMOVE|SNAPSHOT|SUSPECT|TCB|VOTE)_/;
-/**
- * No correction is suggested for short names: two typos would leave only one of three letters intact, and most short
- * names belong to other programs.
- */
-const typingErrorsMax = (name: string): number => (name.length <= 4 ? 0 : 2);
+/** Short names allow fewer typing errors, because many variables of other programs are that close to them. */
+const typingErrorsMax = (name: string): number => Math.min(2, Math.floor((name.length - 1) / 3));
 
 export type UnknownVariables = {
   /** Variables that have one of this program's prefixes, and differ from its variable only by a typing mistake. */

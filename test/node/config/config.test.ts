@@ -332,6 +332,7 @@ test.each([
   ["SNAPSHOT_DIR", "SNAPSHOT_EVERY"],
   ["SUSPECT_MS", "SUSPECT_AFTER_MS"],
   ["CHECKPOINT_INTERVAL", "CHECKPOINT_EVERY"],
+  ["SITE", "SITES"],
   ["ANCHOR_INTERVAL_MS", "ANCHOR_EVERY_MS"],
   ["REMOVE_SILENT_MS", "REMOVE_AFTER_MS"],
 ])(
@@ -366,11 +367,13 @@ test("unrelated variables are ignored", () => {
     npm_config_loglevel: "warn",
     TERM: "xterm",
     TZ: "UTC",
+    VITEST: "true",
     TMP: "/tmp",
     LANG: "C",
     XDG_DATA_DIRS: "/usr/share",
   };
   expect(parseTestConfig(others)).toEqual(parseTestConfig({}));
+  expect(readConfig({ ...requiredVariables, ...others })).toMatchObject({ warnings: [] });
 });
 
 test("DATABASE_PASSWORD is added to the database URL, whatever characters it contains", () => {
