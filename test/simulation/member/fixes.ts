@@ -25,7 +25,7 @@ export type Fix = {
 export const fixes: readonly Fix[] = [
   {
     name: "a frame is not freed while the log has one of its entries",
-    foundBySeed: 60,
+    foundBySeed: 80,
     protects: "nothing throws",
     edits: [
       {
@@ -49,7 +49,7 @@ export const fixes: readonly Fix[] = [
   },
   {
     name: "a disk that has lost data is marked",
-    foundBySeed: 91,
+    foundBySeed: 149,
     protects: "no committed write is lost",
     edits: [
       {
@@ -61,6 +61,7 @@ export const fixes: readonly Fix[] = [
   },
   {
     name: "a restarted member answers only once it has applied its log",
+    foundBySeed: 16,
     protects: "no read goes back in time",
     edits: [
       {
@@ -85,7 +86,7 @@ export const fixes: readonly Fix[] = [
   },
   {
     name: "a lease's time stops while no quorum confirms the leader",
-    foundBySeed: 28,
+    foundBySeed: 29,
     protects: "a lease survives an outage",
     edits: [
       {
@@ -97,7 +98,7 @@ export const fixes: readonly Fix[] = [
   },
   {
     name: "a lease expires only if a quorum has confirmed the leader after its end",
-    foundBySeed: 54,
+    foundBySeed: 98,
     protects: "a lease survives an outage",
     edits: [
       {
@@ -109,7 +110,7 @@ export const fixes: readonly Fix[] = [
   },
   {
     name: "clients have time to reconnect after an outage",
-    foundBySeed: 229,
+    foundBySeed: 233,
     protects: "a lease survives an outage",
     edits: [
       {
@@ -121,6 +122,7 @@ export const fixes: readonly Fix[] = [
   },
   {
     name: "a watch that is ahead of its member gets no progress report",
+    foundBySeed: 3,
     protects: "a watch's progress never goes back",
     edits: [
       {
@@ -149,6 +151,7 @@ export const fixes: readonly Fix[] = [
   },
   {
     name: "a value from the disk is checked against its hash",
+    foundBySeed: 2,
     protects: "a read gets etcd's response",
     edits: [
       {
@@ -160,7 +163,7 @@ export const fixes: readonly Fix[] = [
   },
   {
     name: "a member verifies a snapshot's values before it gives up its own",
-    foundBySeed: 13,
+    foundBySeed: 34,
     protects: "a value of which a member has an intact copy is never lost",
     edits: [
       {
@@ -205,6 +208,7 @@ export const fixes: readonly Fix[] = [
   },
   {
     name: "a leader that lacks a service still guards its tables",
+    foundBySeed: 55,
     protects: guardsHold,
     needsTenants: true,
     edits: [
@@ -217,6 +221,7 @@ export const fixes: readonly Fix[] = [
   },
   {
     name: "an app cannot fill the store",
+    foundBySeed: 35,
     protects: ownersAreApart,
     needsTenants: true,
     edits: [
@@ -230,7 +235,7 @@ export const fixes: readonly Fix[] = [
   },
   {
     name: "the effects of a dead webhook cannot fill the store",
-    foundBySeed: 10,
+    foundBySeed: 15,
     protects: ownersAreApart,
     needsTenants: true,
     edits: [
@@ -244,7 +249,7 @@ export const fixes: readonly Fix[] = [
   },
   {
     name: "a private service's call is committed before it runs",
-    foundBySeed: 15,
+    foundBySeed: 20,
     protects: threeGuesses,
     needsTenants: true,
     edits: [
@@ -257,7 +262,7 @@ export const fixes: readonly Fix[] = [
   },
   {
     name: "a private service's call is refused for lack of space only before it runs",
-    foundBySeed: 50,
+    foundBySeed: 130,
     protects: threeGuesses,
     needsTenants: true,
     edits: [
@@ -288,7 +293,7 @@ export const fixes: readonly Fix[] = [
   },
   {
     name: "an app's watch resumes at a member that has fetched a snapshot",
-    foundBySeed: 10,
+    foundBySeed: 110,
     protects: watchResumes,
     needsTenants: true,
     edits: [
@@ -328,7 +333,7 @@ export const fixes: readonly Fix[] = [
   },
   {
     name: "an app's watch does not skip a deletion from before a snapshot",
-    foundBySeed: 10,
+    foundBySeed: 45,
     protects: watchMissesNothing,
     needsTenants: true,
     edits: [
