@@ -12,6 +12,17 @@ export class ClusterError<F extends { readonly code: string }> extends Error {
   }
 }
 
+// The libraries that a user's service imports have their own copy of this class, and must recognise the node's errors.
+const clusterErrorKey = Symbol.for("dstack-cluster.ClusterError");
+Object.defineProperty(ClusterError.prototype, clusterErrorKey, { value: true });
+Object.defineProperty(ClusterError, Symbol.hasInstance, { value: isInstance });
+
+/** Subclasses inherit this function, and it leaves their `instanceof` as it is. */
+function isInstance(this: unknown, value: unknown): boolean {
+  if (this !== ClusterError) return Function.prototype[Symbol.hasInstance].call(this, value);
+  return value instanceof Error && clusterErrorKey in value;
+}
+
 /** Works for anything that was thrown, even if it cannot be converted to text. */
 export function getErrorMessage(error: unknown): string {
   return toBoundedText(() => (error instanceof Error ? readMessage(error) : error));

@@ -1,7 +1,9 @@
 /** How often an endpoint is asked for logs, whatever it allows. */
+import { resolve } from "node:path";
 import { expect, test } from "vitest";
 import { failover } from "../../../../node/src/chain/endpoints/failover.ts";
 import { RpcRefusal } from "../../../../node/src/chain/endpoints/rpc.ts";
+import type { ClusterError } from "../../../../node/src/errors.ts";
 import { createLogCache, readLogs } from "../../../../node/src/services/events/logs.ts";
 import { skipPauses } from "../../../support/pauses.ts";
 import { paid, shop, topic } from "./plainChain.ts";
@@ -59,6 +61,26 @@ test("the size of log queries converges to the RPC endpoint's block limit", asyn
     blocks > 10 ? refusal(-32_600, "up to a 10 block range") : null,
   );
   expect(ranges.length).toBeLessThan(to / 10 + 60);
+});
+
+test("a service's copy of this code splits a range that the node's copy reports as too large", async () => {
+  const copy: { ClusterError: typeof ClusterError } = await import(
+    `${resolve("node/src/errors.ts")}?copy`
+  );
+  async function call(_method: string, [filter]: readonly unknown[]) {
+    const { fromBlock, toBlock } = filter as Readonly<Record<string, string>>;
+    if (Number(toBlock) - Number(fromBlock) < 10) return [];
+    throw new copy.ClusterError({ code: "chain.tooLarge" }, "up to a 10 block range");
+  }
+  const cursor = { block: 0, hash: "", timestamp: 0 };
+  const of = { source: "shop", address: shop, events: { [topic]: paid }, cursor };
+  const found = await readLogs(
+    call,
+    of,
+    { to: 40, settled: 40, requiredBlock: 0 },
+    createLogCache(),
+  );
+  expect(found?.end).toBe(40);
 });
 
 test("the size of log queries grows again after a stretch of blocks with many events", async () => {
