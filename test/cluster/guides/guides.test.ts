@@ -6,15 +6,14 @@
  * The outages last days, on a clock that skips time (clock/clock.ts).
  *
  * The steps run in order, on one cluster, and use the guides' own ports. Each begins with the steps that it needs, so it
- * can run alone: `npx vitest run test/cluster/guides -t upgrade.md`. `.ci/run` takes only the core steps. If GUIDES_LOG
- * names a file, that gets each command and its output, with their times.
+ * can run alone: `npx vitest run test/cluster/guides -t upgrade.md`. If GUIDES_LOG names a file, that gets each command and
+ * its output, with their times.
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFailed, test } from "vitest";
 import { requireFreePorts } from "../../../scripts/clusterAccess/ports.ts";
-import { isCoreRun } from "../../levels/levels.ts";
 import { sharedFolder } from "../../support/folders.ts";
 import { patienceMs } from "../../support/patience.ts";
 import { freePort } from "../../support/processes.ts";
@@ -26,7 +25,6 @@ import {
   loseMembersProviders,
   losePccs,
   loseSidecarsProviders,
-  outageHours,
   stickEndpoints,
 } from "./outages/withinGrace.ts";
 import { createReader } from "./reader.ts";
@@ -37,8 +35,7 @@ import { followSqliteGuide } from "./tickets.ts";
 /** A version of the app, in its simulated CVM. */
 type Cvm = Awaited<ReturnType<typeof bootApp>>;
 
-const furtherPrograms = isCoreRun ? [] : ["age-keygen", "minio", "prometheus"];
-const hasPrograms = ["curl", "etcdctl", "jq", ...furtherPrograms].every(
+const hasPrograms = ["age-keygen", "curl", "etcdctl", "jq", "minio", "prometheus"].every(
   (program) => spawnSync(program, ["--help"]).error === undefined,
 );
 /** A step that runs alone also needs time for those before it. */
@@ -55,7 +52,7 @@ let rehearsal: Terminal;
 let app: { readonly cvm: Cvm; readonly shop: Shop } | null = null;
 
 /** Declares a test. @returns a function that takes this step, unless that has happened */
-function coreStep(title: string, take: () => Promise<void>): () => Promise<void> {
+function step(title: string, take: () => Promise<void>): () => Promise<void> {
   let taken: Promise<void> | undefined;
   function takeOnce(): Promise<void> {
     taken ??= take();
@@ -67,11 +64,6 @@ function coreStep(title: string, take: () => Promise<void>): () => Promise<void>
     await app?.shop.expectUndisturbed();
   });
   return takeOnce;
-}
-
-/** Like `coreStep`, for a step that `.ci/run` leaves to `--all`. */
-function step(title: string, take: () => Promise<void>): () => Promise<void> {
-  return isCoreRun ? take : coreStep(title, take);
 }
 
 async function bootApp(options = "") {
@@ -184,7 +176,7 @@ afterAll(async () => {
   }
 });
 
-const deploy = coreStep("phala.md deploys three members on two machines", async () => {
+const deploy = step("phala.md deploys three members on two machines", async () => {
   const output = await follow("deploy/phala");
   expect(output).toContain("2 for 3 members");
   expect(output).toMatch(/\{"value":1,.*"role":"(leader|follower)"/s);
@@ -217,7 +209,7 @@ step("migrate.md restores a backup under a new contract", async () => {
   await run(`rm today.backup && ${listCvms} | xargs -n 1 sh deployment/delete-cvm.sh`);
 });
 
-const handOver = coreStep("timelock.md makes the cluster pass the strict check", async () => {
+const handOver = step("timelock.md makes the cluster pass the strict check", async () => {
   await deploy();
   await expect(verifyStrictly()).rejects.toThrow("can allow any code without delay");
   // The year waits for a dozen delays.
@@ -227,7 +219,7 @@ const handOver = coreStep("timelock.md makes the cluster pass the strict check",
   expect(await verifyStrictly()).toContain("TimelockController");
 });
 
-const startApp = coreStep("sidecar.md gives the app its first key", async () => {
+const startApp = step("sidecar.md gives the app its first key", async () => {
   await handOver();
   // The app has its own account with the providers, which can fail by itself.
   const ownUrls = (await run('echo "$RPC_URLS"')).split(",").map((url) => new URL(url).origin);
@@ -279,7 +271,7 @@ step("the alarm fails until an operation is acknowledged or cancelled", async ()
   expect(await runAlarm()).not.toContain(id);
 });
 
-coreStep("routine-tasks.md replaces node2, whose host is dead, without a delay", async () => {
+step("routine-tasks.md replaces node2, whose host is dead, without a delay", async () => {
   await startApp();
   const readWallet = (name: string) => run(`jq -er .members.${name} deployment/deployment.json`);
   const former = await readWallet("node2");
@@ -302,7 +294,7 @@ coreStep("routine-tasks.md replaces node2, whose host is dead, without a delay",
   expect(await readColor()).toBe("blue");
 });
 
-coreStep("upgrade.md moves every member to a new compose hash, and keeps the data", async () => {
+step("upgrade.md moves every member to a new compose hash, and keeps the data", async () => {
   await startApp();
   const before = await readComposeHash();
   const output = await expectCalls(2, () => follow("operate/upgrade"));
@@ -382,9 +374,8 @@ step("deploy warns that it changes no CVM only if --phala is left out", async ()
   expect(await run(`${prune} --phala`)).not.toContain("updates no CVM");
 });
 
-coreStep(
-  `outage: the members lack two providers for ${outageHours} hours, and a follower restarts`,
-  () => play(loseMembersProviders),
+step("outage: the members lack two providers for 70 hours, and a follower restarts", () =>
+  play(loseMembersProviders),
 );
 
 step("outage: the sidecar lacks its providers for 70 hours", () => play(loseSidecarsProviders));
@@ -395,7 +386,7 @@ step("outage: the PCCS is down for 70 hours, and a leader without the chain hand
   play(losePccs),
 );
 
-coreStep("outage: past the grace the app is refused with the reason, and it returns", async () => {
+step("outage: past the grace the app is refused with the reason, and it returns", async () => {
   await play(outlastGrace);
   await restartProgram();
 });

@@ -1,14 +1,13 @@
 /** Outages that end before the grace period does. The app must notice neither them nor their end. */
 import { Etcd3 } from "etcd3";
 import { expect } from "vitest";
-import { isCoreRun } from "../../../levels/levels.ts";
 import { freePort } from "../../../support/processes.ts";
 import { findMember, type Member } from "./members.ts";
 import type { Scene } from "./scene.ts";
 
 export const graceHours = 72;
 /** Each hour takes seconds, because all members are verified, and the app signs in again. */
-export const outageHours = isCoreRun ? 6 : 70;
+const outageHours = 70;
 
 export async function loseMembersProviders(scene: Scene): Promise<void> {
   await scene.setProviders([1, 2], "503 --only members");
@@ -103,7 +102,7 @@ async function endOutage(scene: Scene): Promise<void> {
   for (const member of scene.members)
     expect(await member.readHealth()).toMatchObject({ status: 200 });
   await scene.heal();
-  await scene.passHours(isCoreRun ? 0.5 : 4.5);
+  await scene.passHours(4.5);
   for (const member of scene.members) {
     for (const cause of ["chain", "collateral"] as const)
       await expect.poll(() => member.readHoursLeft(cause), { interval: 500 }).toBeNaN();
