@@ -405,6 +405,9 @@ step("recover.md needs one delay after all hosts died and the image was delisted
   await backUp();
   await reader.startServer(connectBlock);
   const before = await readComposeHash();
+  // The first backup may be older than the OS image that the app runs now, and so lack its measurements.
+  await run("rm today.backup");
+  await paste("operate/backup", "backup today.backup");
   // A recovery ends the app's watch and lease. Its sidecar keeps running.
   const { cvm } = await stopApp();
   const [, osImage = ""] =
