@@ -438,7 +438,9 @@ step("recover.md needs one delay after all hosts died and the image was delisted
 
 step("recover.md loses no acknowledged write with the fuller machine", async () => {
   await startApp();
-  const members = ".hosting.members | to_entries | group_by(.value.machine) | sort_by(length)";
+  // After a recovery, the folder also lists the former members' CVMs.
+  const current = ".members as $all | .hosting.members | to_entries | map(select($all[.key]))";
+  const members = `${current} | group_by(.value.machine) | sort_by(length)`;
   const fields = '[.[0][0].key, .[1][0].key, .[1][0].value.machine] | join(" ")';
   const placement = await run(`jq -r '${members} | ${fields}' deployment/deployment.json`);
   const [remaining, leader, fullerMachine] = placement.split(" ");
