@@ -5,7 +5,7 @@ import { BaseSequencer, type TestSpecification } from "vitest/node";
 import { eventsVariable } from "./scripts/build/steps/events.ts";
 import { createStepReporter, earlyFailureReporter } from "./scripts/build/steps/vitestReporter.ts";
 import { compileCacheEnvironment } from "./scripts/lib/compileCache.ts";
-import { coreFiles, slowUnitFiles } from "./test/levels/levels.ts";
+import { coreFiles, omittedUnitFiles, slowUnitFiles } from "./test/levels/levels.ts";
 import { searchFlags } from "./test/simulation/workers/processRunner.ts";
 import { patienceMs } from "./test/support/patience.ts";
 
@@ -164,12 +164,16 @@ export default defineConfig({
       }),
       define("unit-slow", slowUnitFiles, 300_000, {
         ...sharedProcess,
-        exclude: isolated,
+        exclude: [...isolated, ...omittedUnitFiles],
         maxWorkers: waitingWorkers,
         sequence: { groupOrder: 1 },
       }),
-      define("unit-mocking", mocking, 300_000, isolatedUnit),
-      define("unit-isolated", isolated, 300_000, { ...isolatedUnit, ...native, exclude: mocking }),
+      define("unit-mocking", mocking, 300_000, { ...isolatedUnit, exclude: omittedUnitFiles }),
+      define("unit-isolated", isolated, 300_000, {
+        ...isolatedUnit,
+        ...native,
+        exclude: [...mocking, ...omittedUnitFiles],
+      }),
       define("fuzz", ["test/fuzz/**/*.test.ts"], 600_000 * Number(fuzzRuns || 1), ownProcess),
       // Under `test:rest` it runs beside the clusters, which have the processor first.
       ...defineLevels("simulation", 3_600_000, {

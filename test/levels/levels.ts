@@ -8,6 +8,7 @@ export const coreFiles = readList("core.txt");
 const { TEST_LEVEL: level } = process.env;
 /** True in `.ci/run` without `--all`. A core file may then leave out further variants of a test. */
 export const isCoreRun = level === "core";
+export const omittedUnitFiles = isCoreRun ? readList("slowestUnit.txt") : [];
 
 /** @throws Error for a missing file, because a test that is renamed would silently change its level */
 function readList(name: string): string[] {
