@@ -438,9 +438,12 @@ step("recover.md needs one delay after all hosts died and the image was delisted
 
 step("recover.md loses no acknowledged write with the fuller machine", async () => {
   await startApp();
-  // After a recovery, the folder also lists the former members' CVMs.
-  const current = ".members as $all | .hosting.members | to_entries | map(select($all[.key]))";
-  const members = `${current} | group_by(.value.machine) | sort_by(length)`;
+  // The folder may still list former members' CVMs, which count against the account's limit.
+  const selectCvms = (filter: string) =>
+    `.members as $all | .hosting.members | to_entries | map(select($all[.key] | ${filter}))`;
+  const listFormer = `jq -r '${selectCvms("not")} | .[].value.cvm' deployment/deployment.json`;
+  await run(`for cvm in $(${listFormer}); do sh deployment/delete-cvm.sh "$cvm"; done`);
+  const members = `${selectCvms(".")} | group_by(.value.machine) | sort_by(length)`;
   const fields = '[.[0][0].key, .[1][0].key, .[1][0].value.machine] | join(" ")';
   const placement = await run(`jq -r '${members} | ${fields}' deployment/deployment.json`);
   const [remaining, leader, fullerMachine] = placement.split(" ");
