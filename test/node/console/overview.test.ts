@@ -6,20 +6,11 @@ type Reports = ReadonlyMap<string, object>;
 
 // The console is type-checked separately, with the browser's types.
 const folder = "../../../node/src/console";
-const {
-  headline,
-  warnings,
-  summarizeAttestation,
-  leaderChanges,
-  slowestMember,
-  withNames,
-  describeVerifier,
-} = {
+const { headline, warnings, summarizeAttestation, leaderChanges, slowestMember, withNames } = {
   ...(await import(`${folder}/headline.js`)),
   ...(await import(`${folder}/attestation.js`)),
   ...(await import(`${folder}/clusterState.js`)),
   ...(await import(`${folder}/names.js`)),
-  ...(await import(`${folder}/workers.js`)),
 } as {
   headline(report: object, reports: Reports): Line;
   summarizeAttestation(wallet: string, report: object, reports: Reports): Line;
@@ -27,7 +18,6 @@ const {
   leaderChanges(report: object): readonly object[];
   withNames(report: object): { readonly members: readonly { readonly name: string }[] };
   slowestMember(report: object): unknown;
-  describeVerifier(worker: object): unknown;
 };
 
 const states = {
@@ -96,17 +86,6 @@ test("a member that lacks security updates is shown with a warning", () => {
     tone: "warn",
     text: "verified, OutOfDate",
   });
-});
-
-test("a worker that was verified by a simulated quote is labelled as simulated", () => {
-  const workload = { kind: "device", verified: true, verifiedBy: "app/hash" };
-  expect(describeVerifier(workload)).toBe("quote");
-  expect(describeVerifier({ ...workload, isSimulated: true })).toMatchObject({
-    text: "simulated quote",
-  });
-  expect(describeVerifier({ ...workload, verifiedBy: "operator", isSimulated: true })).toBe(
-    "an operator",
-  );
 });
 
 test("the leader is never shown as behind", () => {
