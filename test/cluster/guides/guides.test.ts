@@ -455,7 +455,12 @@ step("recover.md loses no acknowledged write with the fuller machine", async () 
   await fault(`resume ${remaining}`);
   await fault(`slow ${remaining} 200`);
   await expect.poll(diagnose, slowly).not.toContain("writes are stored only");
-  await app?.shop.expectUndisturbed();
+  // The app's connection was cut if it led to the paused member.
+  const { shop } = app ?? expect.unreachable();
+  await expect.poll(() => shop.written.length).toBeGreaterThan(shop.written.length);
+  for (const failure of shop.takeFailedWrites())
+    expect(failure).toMatch(/UNAVAILABLE|circuit breaker/);
+  await shop.expectUndisturbed();
 
   await run(`sh deployment/break-cloud.sh ${fullerMachine}`);
   const [verification = "", ...backup] = findBlock("operate/recover", "--last-signed").split("\n");
