@@ -1,4 +1,4 @@
-/** What the console says about workers. */
+/** The console's figures and labels for workers. */
 import { expect, test } from "vitest";
 
 // The console is type-checked separately, with the browser's types.

@@ -1,4 +1,4 @@
-/** What a node lets deployments use. */
+/** The resources that a node lets deployments use. */
 
 import { once } from "node:events";
 import { createServer } from "node:http";

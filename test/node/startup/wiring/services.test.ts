@@ -1,4 +1,4 @@
-/** What a node offers besides the store. */
+/** The services that a node offers besides the store. */
 import { expect, test } from "vitest";
 import { serviceKey } from "../../../../node/src/framework/tables.ts";
 import { type Adapters, realAdapters } from "../../../../node/src/startup/adapters.ts";
