@@ -50,7 +50,7 @@ async function startMember(roles = ["root"]) {
 }
 
 /** Each boot has its own TLS key. All boots on one store accept the same certificates. */
-async function startBoot(store: ReturnType<typeof loneStore>) {
+async function startBoot(store: ReturnType<typeof loneStore>, drainMs = 0) {
   const quotes: unknown[] = [];
   const state = { isBlind: false, hasLeader: true, appraisal: {} };
   const admit: NodeApi["admit"] = async (proof, isUser) => {
@@ -66,7 +66,7 @@ async function startBoot(store: ReturnType<typeof loneStore>) {
   const tls = { certificate, privateKey, minVersion: "TLSv1.3", clientAuthorities } as const;
   const health: NodeApi["health"] = () =>
     state.hasLeader ? { ok: true } : { ok: false, condition: "noLeader", reason: "no leader" };
-  const { server } = await start({ store, admit, health }, { tls, drainMs: 0 });
+  const { server } = await start({ store, admit, health }, { tls, drainMs });
   const member = { endpoint: `https://${host}:${server.port}`, pin: formatPin(tlsKey) };
   return { member, quotes, server, state, store, asRoot: client({ store }, "root").ask };
 }
@@ -253,6 +253,32 @@ test("the app, /health and the log get the reason why no member signs the sideca
   expect(log()).not.toContain("--role");
   state.isBlind = false;
   await expect.poll(put, patience).toBe("stored");
+});
+
+test("an app with several leases and a watch can write on while its member stops", async () => {
+  const store = loneStore({ rootPassword: "", contractRoles: () => ["root"] });
+  const [stopping, other] = [await startBoot(store, 4_000), await startBoot(store)];
+  other.state.hasLeader = false;
+  const { opened } = startSidecar([stopping.member, other.member]);
+  const hosts = `${host}:${portOf((await opened).server)}`;
+  const etcd = new Etcd3({ hosts, grpcOptions: { "grpc.enable_http_proxy": 0 } });
+  onTestFinished(() => etcd.close());
+  const leases = [etcd.lease(60), etcd.lease(60), etcd.lease(60)];
+  const keptAlive = () => Promise.all(leases.map((lease) => once(lease, "keepaliveSucceeded")));
+  await keptAlive();
+  const watcher = await etcd.watch().key("order").create();
+  const failures = [
+    ...leases.map((lease) => once(lease, "keepaliveFailed")),
+    once(watcher, "disconnected"),
+  ];
+
+  await stopping.server.close();
+  const errors = await Promise.all(failures);
+  const watched = once(watcher, "put");
+  await etcd.put("order").value("1");
+  expect(String((await watched)[0].value)).toBe("1");
+  for (const [error] of errors) expect(error.message).toContain("etcdserver: server stopped");
+  await Promise.all([watcher.cancel(), ...leases.map((lease) => lease.revoke())]);
 });
 
 test("the sidecar serves its own deadlines as metrics, and logs that of its machine", async () => {

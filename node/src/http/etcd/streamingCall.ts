@@ -1,5 +1,6 @@
 /** A gRPC call with several messages: a watch, a lease that is kept alive, a snapshot. */
 
+import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { type WatchResponse, watchResponse } from "../../stateMachine/etcd/schema.ts";
 import { decode, encodeView } from "../../stateMachine/etcd/wire.ts";
 import { codes } from "../http2/frames.ts";
@@ -20,7 +21,7 @@ import type { AdmittedCaller, GrpcOptions, OpenedCall } from "./grpcTypes.ts";
 import { createMessageReader } from "./messages.ts";
 import { createOutbox } from "./outbox.ts";
 import { sendBacklog } from "./sendBacklog.ts";
-import { openStreamHandler, type StreamingMethod } from "./streams.ts";
+import { finiteStreams, openStreamHandler, type StreamingMethod } from "./streams.ts";
 
 export function openStreamingCall(
   options: GrpcOptions,
@@ -41,6 +42,12 @@ export function openStreamingCall(
     signal.abort();
     longMessage?.resume();
   };
+  if (!finiteStreams.has(path)) stream.dismiss = dismiss;
+
+  function dismiss(): void {
+    fail(new EtcdError("stopped"));
+    signal.abort();
+  }
 
   function end(failure: Failure | null): void {
     if (isEnded) return;

@@ -46,6 +46,12 @@ export const streams: Readonly<Record<string, StreamingMethod>> = {
   "grpc.health.v1.Health/Watch": streaming(healthRequest, healthResponse, watchHealth),
 };
 
+/** The streaming calls that end by themselves. */
+export const finiteStreams: ReadonlySet<string> = new Set([
+  "etcdserverpb.KV/RangeStream",
+  "etcdserverpb.Maintenance/Snapshot",
+]);
+
 /** @returns null if the node cannot accept the call now; the client was sent the error */
 export function openStreamHandler(
   { open }: StreamingMethod,
