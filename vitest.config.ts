@@ -1,6 +1,6 @@
 import { globSync, readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
-import { defineConfig } from "vitest/config";
+import { defineConfig, type TestUserConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 import { eventsVariable } from "./scripts/build/steps/events.ts";
 import { createStepReporter, earlyFailureReporter } from "./scripts/build/steps/vitestReporter.ts";
@@ -94,7 +94,7 @@ Object.assign(process.env, { DSTACK_CLUSTER_PROGRESS: "off" });
 
 /** Each takes well over a minute, much of it waiting. If one began last, the other workers would idle meanwhile. */
 const longFiles =
-  /\/(atMostOnce|attacks|auction|chaos|compose|console|earlierSystems|explorer|fault|fixes|members|package|postgres|privateExamples|projects|registry|rollingUpdate|rules|seeds)\.test\.ts$/;
+  /\/(atMostOnce|attacks|auction|chaos|compose|console|earlierSystems|explorer|fault|fixes|holders|members|package|postgres|privateExamples|projects|publicUrl|recovery|registry|rollingUpdate|rules|seeds|vault)\.test\.ts$/;
 const longestFile = /\/(guides?|containers\/optional\/upgrade)\.test\.ts$/;
 
 /** The container tests that run one at a time, after the others. */
@@ -138,14 +138,18 @@ function define(name: string, include: string[], testTimeout: number, more: obje
   };
 }
 
+/** The options in which NAME-extra differs from NAME. */
+type Extra = Pick<TestUserConfig, "exclude" | "maxWorkers" | "sequence">;
+
 /** Two projects for one folder: NAME has the files that `.ci/run` runs, and NAME-extra has the others. */
-function defineLevels(name: string, testTimeout: number, more: object, exclude: string[] = []) {
+function defineLevels(name: string, testTimeout: number, more: object, extra: Extra = {}) {
   const core = coreFiles.filter((path) => path.startsWith(`test/${name}/`));
   return [
     define(name, core, testTimeout, more),
     define(`${name}-extra`, [`test/${name}/**/*.test.ts`], testTimeout, {
       ...more,
-      exclude: [...core, ...exclude],
+      ...extra,
+      exclude: [...core, ...(extra.exclude ?? [])],
     }),
   ];
 }
@@ -182,13 +186,21 @@ export default defineConfig({
         // As many as `processRunner.ts` lets run at a time: the others would only wait, and look slow.
         maxConcurrency: 2,
       }),
-      // Four at once are no faster on two cores, and starve leaders until they are replaced.
-      ...defineLevels("cluster", 300_000, { ...ownProcess, maxWorkers: 2 }),
+      // Four at once are no faster on two cores, and starve leaders until they are replaced. Two leave the simulation
+      // its time, and the further files run mostly after it has ended.
+      ...defineLevels(
+        "cluster",
+        300_000,
+        { ...ownProcess, maxWorkers: 2 },
+        { maxWorkers: 3, sequence: { groupOrder: 5 } },
+      ),
       // An engine has networks for a few clusters only.
-      ...defineLevels("containers", 600_000, { ...ownProcess, maxWorkers: 3 }, [
-        ...aloneTests,
-        ...hostTests,
-      ]),
+      ...defineLevels(
+        "containers",
+        600_000,
+        { ...ownProcess, maxWorkers: 3 },
+        { exclude: [...aloneTests, ...hostTests] },
+      ),
       // Three keep two cores busy. A fourth starves the tests' own processes, which relay their members' traffic.
       define("containers-host", hostTests, 600_000, {
         ...ownProcess,
