@@ -176,6 +176,17 @@ test("one lying RPC endpoint out of three cannot forge a mandate when the RPC qu
   expect(counts.of("chain_disagreements_total")).toBe(1);
 });
 
+test("the only RPC endpoint that responds is not said to disagree", async () => {
+  const { chain, lines, counts } = await open(2);
+  await world.anvil.rpc("evm_mine");
+  tamper(0, isUnreachable);
+  tamper(1, isUnreachable);
+
+  await expect(chain.read()).rejects.toThrow("rpc 1");
+  expect(lines.filter(({ sentence }) => sentence.includes("disagrees"))).toEqual([]);
+  expect(counts.of("chain_disagreements_total")).toBe(0);
+});
+
 test.each([
   ["lies", forgesMandate(99n)],
   ["is down", isUnreachable],

@@ -24,7 +24,10 @@ export function createDisagreementLog(log: Log, count: Count): Disagreements {
     // A slow response may arrive after that to a later read, and is then out of date.
     const isNewest = ({ endpoint }: EndpointFailure | EndpointResult<Snapshot>) =>
       readNumber > (judgedReads.get(endpoint.name) ?? 0);
-    const results = settled.results.filter(isNewest);
+    // Responses that are too few for a quorum, and all the same, neither accuse nor clear their endpoints.
+    const isInconclusive =
+      agreed === null && new Set(settled.results.map(({ key }) => key)).size === 1;
+    const results = isInconclusive ? [] : settled.results.filter(isNewest);
     const failed = settled.failed.filter(isNewest);
     const references = settled.results.filter(({ key }) => agreed === null || key === agreed.key);
     const outvoted = results.filter(
