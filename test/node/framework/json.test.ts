@@ -39,7 +39,7 @@ test.each([
 test("a query cannot return its table, or an iterator over its rows", () => {
   const cluster = createCluster(1);
   cluster.call("POST /row");
-  expect(() => cluster.call("GET /table")).toThrow("which JSON cannot hold");
+  expect(() => cluster.call("GET /table")).toThrow("returned a table: expected a watch");
   expect(() => cluster.call("GET /entries")).toThrow("returned an iterator");
 });
 
