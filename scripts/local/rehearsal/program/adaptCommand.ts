@@ -50,7 +50,9 @@ export function adaptCommand(file: string, invocation: Invocation): readonly str
     if (own.args[at - 1] === "--rpc" && own.args.includes("--account")) return rehearsal.rpc;
     return own.args[at - 1] === "--account" ? (holders.get(arg) ?? rehearsal.operator) : arg;
   });
-  return [...signed, ...listAdditions(rehearsal, own), ...args.slice(end)];
+  // The additions go before any options at the end, because one that lacks its value would take an addition as that value.
+  const position = signed.findLastIndex((arg) => !arg.startsWith("--")) + 1;
+  return [...signed.toSpliced(position, 0, ...listAdditions(rehearsal, own)), ...args.slice(end)];
 }
 
 function findTerminalProblem(

@@ -58,7 +58,8 @@ test.each([
   ["workload --rpc http://127.0.0.1:466/1 --account me", `--rpc ${rpc} --unlocked OPERATOR`],
   ["verify --root mine", "--root mine --kms 0xKMS"],
   [`connect --rpc ${rpc}`, `--rpc ${rpc} --root ROOT`],
-  ["connect --strict", "--strict --root ROOT --kms 0xKMS"],
+  ["connect --strict", "--root ROOT --kms 0xKMS --strict"],
+  ["connect --port", "--root ROOT --port"],
   [`connect --rpc ${providers}`, `--rpc ${providers} --root ROOT`],
   [`deploy RPC_URLS=${providers}`, `RPC_URLS=${providers}`],
   ["backup --url https://a.prod1.localhost:3", "--url https://a.prod1.localhost:3"],
@@ -104,7 +105,7 @@ test("a rehearsal refuses commands outside its workspace, and names the way back
 
 test("a service's `release` is only recorded, and only in the rehearsal", () => {
   expect(adapt("release --build a --push", {}, [], "/shop")).toBe(
-    "--build a --push --rehearsed /shop --record /clone/rehearsal/releases.json",
+    "--build a --rehearsed /shop --record /clone/rehearsal/releases.json --push",
   );
   for (const option of ["--record=/shop/compose/releases.json", "--check=1.0.0"])
     expect(() => adapt(`release ${option}`, {}, [], "/shop")).toThrow("leave it out");
