@@ -37,6 +37,7 @@ test.each([
   [700_442, "a removal that is not confirmed, and a restarted member with a longer log"],
   [800_039, "a cold start whose greatest log is of a member that the contract does not list"],
   [800_188, "a node that waits, bound to the leader's term under another boot"],
+  [276_722_151, "a cold start that waits for a member whose made-up log has been replaced"],
   [1_064_503_531, "a deposed leader that appends to an entry and replaces it in one step"],
 ])("seed %i recovers from %s", (seed) => {
   expect(simulate(drawScenario(seed)).violation).toBeNull();

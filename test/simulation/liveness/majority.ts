@@ -45,6 +45,15 @@ export function canTakePart(host: Host): boolean {
   return !processes.some(({ disk, replica }) => disk.madeUp || hasMadeUpLog(host, disk, replica()));
 }
 
+/** An operator can also bring back a member whose made-up log has been replaced by the true one. */
+export function canReturn(host: Host): boolean {
+  const { processes, begun } = host;
+  const holdsTrueLog =
+    processes.length > 0 &&
+    processes.every(({ replica }) => begun.has(replica().membership.beginning));
+  return canTakePart(host) || (holdsTrueLog && host.purpose !== "gone");
+}
+
 /** A bad host could simply stop its node, so this one stops lying and cloning. Its endpoint's other faults stay. */
 export function addToMajority(world: World, majority: Host[], host: Host): void {
   const { chain, network, refused, misled, scenario, trace } = world;

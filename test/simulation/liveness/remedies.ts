@@ -15,7 +15,7 @@ import { type Host, isTainted } from "../world/host.ts";
 import { mustRegisterAgain, registerAgain } from "../world/operators.ts";
 import type { World } from "../world/world.ts";
 import { listMissingChannels } from "./channels.ts";
-import { addToMajority, canTakePart, listHosts } from "./majority.ts";
+import { addToMajority, canReturn, listHosts } from "./majority.ts";
 
 export type Remedy = "repair the chain" | "fund the wallets" | "permit" | "bring members back";
 
@@ -150,7 +150,7 @@ function helpWithMembers(
       : listMissing("restarts").filter((id) => isHeardBy(majority, id));
   const needed = [...listMissing("no-quorum"), ...instead, ...halfConnected];
   const returning = hosts.filter(
-    (host) => needed.includes(host.member) && isOutside(host.member) && canTakePart(host),
+    (host) => needed.includes(host.member) && isOutside(host.member) && canReturn(host),
   );
   for (const host of returning) addToMajority(world, majority, host);
   if (returning.length > 0) return "bring members back";
