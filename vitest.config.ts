@@ -94,7 +94,7 @@ Object.assign(process.env, { DSTACK_CLUSTER_PROGRESS: "off" });
 
 /** Each takes well over a minute, much of it waiting. If one began last, the other workers would idle meanwhile. */
 const longFiles =
-  /\/(atMostOnce|attacks|auction|chaos|compose|console|earlierSystems|explorer|fault|fixes|holders|members|package|postgres|privateExamples|projects|publicUrl|recovery|registry|rollingUpdate|rules|seeds|vault)\.test\.ts$/;
+  /\/(atMostOnce|attacks|auction|chaos|compose|console|earlierSystems|explorer|fault|fixes|frozen|holders|members|package|postgres|privateExamples|projects|publicUrl|recovery|registry|rollback|rollingUpdate|rules|seeds|vault)\.test\.ts$/;
 const longestFile = /\/(guides?|containers\/optional\/upgrade)\.test\.ts$/;
 
 /** The container tests that run one at a time, after the others. */

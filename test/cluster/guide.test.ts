@@ -309,7 +309,7 @@ test("version 0.2.0 gets an API key, which no file has and no stranger sees", as
   await expect.poll(() => mailedGuests, { timeout: stepMs / 2 }).toContain("Kim");
 });
 
-test("version 0.3.0 changes a field under load", async () => {
+async function shipChangedField(): Promise<void> {
   const seats =
     "table(z.object({ names: z.array(z.string()) }), { upgrade: (row) => ({ names: [Object(row).guest] }) })";
   const changed = secondVersion
@@ -317,7 +317,7 @@ test("version 0.3.0 changes a field under load", async () => {
     .replace("c.params.seat, c.body)", "c.params.seat, { names: [c.body.guest] })");
   await shipUnderLoad(changed, "0.3.0");
   expect(await (await call("/seats")).json()).toMatchObject({ b2: { names: ["Bob"] } });
-});
+}
 
 async function shipHangAndGoBack(): Promise<void> {
   // Like an endless loop, but it leaves the processor to other tests.
@@ -338,8 +338,11 @@ async function shipHangAndGoBack(): Promise<void> {
   await expect.poll(() => mailedGuests, { timeout: patienceMs }).toContain("Eve");
 }
 
-// It ships twice and waits for hanging members, which takes minutes.
-if (!isCoreRun) test("version 0.4.0 hangs, and going back ends the outage", shipHangAndGoBack);
+// These ship three times and wait for hanging members, which takes minutes.
+if (!isCoreRun) {
+  test("version 0.3.0 changes a field under load", shipChangedField);
+  test("version 0.4.0 hangs, and going back ends the outage", shipHangAndGoBack);
+}
 
 test("no release has lost an acknowledged command", async () => {
   const countBefore = acknowledged.length;

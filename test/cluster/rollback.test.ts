@@ -7,7 +7,6 @@ import { sha256Chain } from "../../node/src/storage/digest.ts";
 import { readLog } from "../../node/src/storage/recovery.ts";
 import { readSnapshot } from "../../node/src/storage/snapshots.ts";
 import { emptyFolder } from "../../scripts/lab/disks.ts";
-import { isCoreRun } from "../levels/levels.ts";
 import { tryCli } from "../support/commandLine.ts";
 import { patienceMs } from "../support/patience.ts";
 import { useHosts } from "./rollbacks/hosts.ts";
@@ -51,72 +50,69 @@ test(
   testMs,
 );
 
-if (!isCoreRun) {
-  test(
-    "with COLD_START=majority, two old disks wait for the third member too",
-    async () => {
-      await killAndCopy("current");
-      nodeEnvironment.COLD_START = "majority";
-      await expectRefusal(["old", "old"], /anchor at index \d+/);
-      await startFrom(["old", "old", "current"]);
-      await expectNewestEverywhere();
-      nodeEnvironment.COLD_START = "all";
-    },
-    testMs,
-  );
+test(
+  "with COLD_START=majority, two old disks wait for the third member too",
+  async () => {
+    await killAndCopy("current");
+    nodeEnvironment.COLD_START = "majority";
+    await expectRefusal(["old", "old"], /anchor at index \d+/);
+    await startFrom(["old", "old", "current"]);
+    await expectNewestEverywhere();
+    nodeEnvironment.COLD_START = "all";
+  },
+  testMs,
+);
 
-  test(
-    "kept disks are refused, although their compacted log is longer than the anchored one",
-    async () => {
-      await signalAll("SIGSTOP");
-      await copyDisks("short");
-      await signalAll("SIGCONT");
-      const longIndex = ((await fetchStatus()).lastIndex ?? 0) + 200;
-      const isLong = ({ dataDir }: { readonly dataDir: string }) => {
-        const stored = readSnapshot(dataDir);
-        return stored !== null && stored !== "damaged" && stored.snapshot.at.index > longIndex;
-      };
-      while (!cluster.nodes.every(isLong))
-        await call(sidecar, "/v3/kv/put", { key: btoa("filler") });
-      await killAndCopy("long");
+test(
+  "kept disks are refused, although their compacted log is longer than the anchored one",
+  async () => {
+    await signalAll("SIGSTOP");
+    await copyDisks("short");
+    await signalAll("SIGCONT");
+    const longIndex = ((await fetchStatus()).lastIndex ?? 0) + 200;
+    const isLong = ({ dataDir }: { readonly dataDir: string }) => {
+      const stored = readSnapshot(dataDir);
+      return stored !== null && stored !== "damaged" && stored.snapshot.at.index > longIndex;
+    };
+    while (!cluster.nodes.every(isLong)) await call(sidecar, "/v3/kv/put", { key: btoa("filler") });
+    await killAndCopy("long");
 
-      await startFrom(["short", "short", "short"]);
+    await startFrom(["short", "short", "short"]);
+    await write();
+    expect((await fetchStatus()).anchor?.index).toBeLessThan(longIndex);
+    await killAndCopy("anchored");
+    await expectRefusal(["long", "long", "long"], /different root .* than the anchor/);
+    await startFrom(["long", "anchored", "long"]);
+    await expectHealth(/erase this node's data/);
+    for (const position of [0, 2]) {
+      await cluster.kill(position, "SIGKILL");
+      await emptyFolder(cluster.nodes[position]?.dataDir ?? expect.unreachable());
+      await cluster.restart(position);
+    }
+    await expectNewestEverywhere();
+  },
+  testMs,
+);
+
+test(
+  "paused members that wake after their clones have anchored confirm nothing, and stop serving",
+  async () => {
+    await signalAll("SIGSTOP");
+    await copyDisks("clones");
+    const anchored = listReaders(withAnchor(sidecar));
+    await withClones("clones", async () => {
       await write();
-      expect((await fetchStatus()).anchor?.index).toBeLessThan(longIndex);
-      await killAndCopy("anchored");
-      await expectRefusal(["long", "long", "long"], /different root .* than the anchor/);
-      await startFrom(["long", "anchored", "long"]);
-      await expectHealth(/erase this node's data/);
-      for (const position of [0, 2]) {
-        await cluster.kill(position, "SIGKILL");
-        await emptyFolder(cluster.nodes[position]?.dataDir ?? expect.unreachable());
-        await cluster.restart(position);
-      }
-      await expectNewestEverywhere();
-    },
-    testMs,
-  );
-
-  test(
-    "paused members that wake after their clones have anchored confirm nothing, and stop serving",
-    async () => {
-      await signalAll("SIGSTOP");
-      await copyDisks("clones");
-      const anchored = listReaders(withAnchor(sidecar));
-      await withClones("clones", async () => {
-        await write();
-        await expect.poll(() => anchored[0]?.read(), patience).toBe(number);
-      });
-      await signalAll("SIGCONT");
-      expect(await readDuring(anchored, () => expectHealth(/anchor .*: a rollback/))).toEqual([]);
-      for (const member of members) expect((await send(member, "/increment", {})).status).toBe(503);
-      await signalAll("SIGKILL");
-      await startFrom(["clones", "clones", "clones"]);
-      await expectNewestEverywhere();
-    },
-    testMs,
-  );
-}
+      await expect.poll(() => anchored[0]?.read(), patience).toBe(number);
+    });
+    await signalAll("SIGCONT");
+    expect(await readDuring(anchored, () => expectHealth(/anchor .*: a rollback/))).toEqual([]);
+    for (const member of members) expect((await send(member, "/increment", {})).status).toBe(503);
+    await signalAll("SIGKILL");
+    await startFrom(["clones", "clones", "clones"]);
+    await expectNewestEverywhere();
+  },
+  testMs,
+);
 
 /** Raises the counter, and sets root's key and the app's private one. The last call's anchor covers all three. */
 async function write(): Promise<void> {

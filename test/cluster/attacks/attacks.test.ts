@@ -3,7 +3,6 @@
  * to serve. The threat model lists them all.
  */
 import { afterAll, beforeAll, test } from "vitest";
-import { isCoreRun } from "../../levels/levels.ts";
 import { increment } from "../../support/clients.ts";
 import * as door from "./admission.ts";
 import { anotherInstance } from "./brokenEnclave.ts";
@@ -17,7 +16,7 @@ import * as wire from "./wire.ts";
 let arena: Arena;
 
 beforeAll(async () => {
-  arena = await startArena(isCoreRun ? {} : { REATTEST_EVERY_MS: "2000" });
+  arena = await startArena({ REATTEST_EVERY_MS: "2000" });
   await increment(arena.url(0));
 });
 afterAll(() => arena?.stop(), 60_000);

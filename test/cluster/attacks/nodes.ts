@@ -5,7 +5,6 @@ import { expect, onTestFinished, vi } from "vitest";
 import { createBootIdentity } from "../../../node/src/transport/identity.ts";
 import { run } from "../../../scripts/lib/child.ts";
 import { isHealthy, replacedExitCode } from "../../../scripts/local/node.ts";
-import { isCoreRun } from "../../levels/levels.ts";
 import { getJson, increment, type Status, startLoad } from "../../support/clients.ts";
 import { freePort } from "../../support/processes.ts";
 import type { Arena } from "./kit/arena.ts";
@@ -79,9 +78,6 @@ export async function cloneOfMember(arena: Arena): Promise<void> {
     2,
   );
   onTestFinished(async () => void (await load.stop()));
-  // The full load gives two boots the best chance to both acknowledge a write.
-  const underLoad = <Result>(waiting: Promise<Result>) =>
-    isCoreRun ? load.slowDuring(waiting) : waiting;
 
   const command = arena.commandOf(member);
   const dataDir = join(cluster.layout.logDir, "clone");
@@ -98,19 +94,19 @@ export async function cloneOfMember(arena: Arena): Promise<void> {
   onTestFinished(() => proxy.behave(original));
   proxy.behave({ kind: "relay", port: peer });
   const cloneUrl = `http://127.0.0.1:${http}`;
-  await underLoad(vi.waitUntil(() => isHealthy(cloneUrl), patience));
+  await vi.waitUntil(() => isHealthy(cloneUrl), patience);
   const fetchBootKey = async (url: string) => (await getJson<Status>(`${url}/status`)).node.bootKey;
   await expect.poll(fetchValidBootKey, patience).toBe(await fetchBootKey(cloneUrl));
-  await underLoad(vi.waitUntil(async () => !(await isHealthy(node.url)), patience));
+  await vi.waitUntil(async () => !(await isHealthy(node.url)), patience);
   const replaced = () => reports.filter((line) => line.startsWith(`${node.name} was replaced`));
   const known = replaced().length;
   proxy.behave(original);
-  await underLoad(vi.waitUntil(() => replaced().length > known, patience));
-  await underLoad(cluster.waitUntilServing(60_000));
-  await underLoad(vi.waitUntil(async () => !(await isHealthy(cloneUrl)), patience));
+  await vi.waitUntil(() => replaced().length > known, patience);
+  await cluster.waitUntilServing(60_000);
+  await vi.waitUntil(async () => !(await isHealthy(cloneUrl)), patience);
 
   proxy.behave({ kind: "relay", port: peer });
-  expect(await underLoad(clone.exited)).toEqual({ code: replacedExitCode, signal: null });
+  expect(await clone.exited).toEqual({ code: replacedExitCode, signal: null });
   proxy.behave(original);
   await cluster.waitUntilServing(60_000);
   expect(await fetchValidBootKey()).toBe(await fetchBootKey(node.url));

@@ -9,12 +9,9 @@ import { get } from "../../../scripts/clusterAccess/request.ts";
 import type { UrlTrial } from "../../../scripts/deploy/publicUrls.ts";
 import { readDeployment } from "../../../scripts/deploymentState/deployment.ts";
 import type { FaultRequest } from "../../../scripts/local/control/messages.ts";
-import { isCoreRun } from "../../levels/levels.ts";
 import { patienceMs } from "../../support/patience.ts";
 import { createOperator, type Operator } from "./operator.ts";
 
-/** `.ci/run` leaves these to `--all`. */
-const furtherTest = isCoreRun ? () => undefined : test;
 const slowly = { timeout: patienceMs, interval: 250 };
 
 /** Two members share the first machine and its gateway. The third has its own. */
@@ -94,7 +91,7 @@ test("no call is lost or counted twice while one member after another is killed,
   expect(await curl(`${shared}/counter`)).toMatchObject({ value: values.length });
 });
 
-furtherTest("a member that is cut off leaves the URL, and comes back", async () => {
+test("a member that is cut off leaves the URL, and comes back", async () => {
   const { operator, trials, fault, curl } = await deployPublicly();
   const [shared = "", single = ""] = trials.map(({ url }) => url);
   await fault({ kind: "partition", numbers: [2], oneWay: false });
@@ -112,7 +109,7 @@ furtherTest("a member that is cut off leaves the URL, and comes back", async () 
   await expect.poll(readRole, slowly).toMatch(/follower|leader/);
 });
 
-furtherTest("a member restarts while callers fill the URL up to a gateway's limit", async () => {
+test("a member restarts while callers fill the URL up to a gateway's limit", async () => {
   const { operator, trials, fault, curl } = await deployPublicly();
   const { hostname: servername, origin } = new URL(trials[0]?.url ?? "");
   operator.gateway.setLimits({ connectionsMax: 100 });
@@ -139,7 +136,7 @@ furtherTest("a member restarts while callers fill the URL up to a gateway's limi
   await waitUntilHealthy(operator);
 });
 
-furtherTest("a member that only hears the leader leaves the URL", async () => {
+test("a member that only hears the leader leaves the URL", async () => {
   const { operator, trials, send, fault, curl } = await deployPublicly();
   const [shared = "", single = ""] = trials.map(({ url }) => url);
   // node2 cannot dial the other two, which still dial it.
